@@ -6,6 +6,7 @@ import sys
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
+from textwrap import shorten
 
 import msgspec
 
@@ -25,7 +26,7 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     git, with `-dirty` after it if there were uncommitted changes. `programs` has what the programs of a
     database say of their versions. `kernel` is the version of the simulated kernel, 0 for a run without it.
     `files` has a hash of each of the user's own files and programs. `paths` lead from the working directory to those
-    that the test names. Older runs have neither.
+    that the test names. Older runs have neither. `host` has the properties of the real machine, for a traced run.
     """
 
     splitbrain: str
@@ -36,6 +37,7 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     kernel: int = 0
     files: dict[str, str] = {}
     paths: tuple[str, ...] = ()
+    host: dict[str, str] = {}
 
 
 def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:
@@ -76,6 +78,22 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
         if current.programs.get(name) != version:
             found.append(f"{name} is {version}, now {current.programs.get(name)}")
     return (*changed_files(recorded.files, current.files), *found)
+
+
+def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
+    """Short phrases on how the machines differ. Most such changes leave a run as it is."""
+    found = []
+    for name in (recorded.host | current.host) if recorded.host else ():
+        before, now = recorded.host.get(name, "none"), current.host.get(name, "none")
+        if before == now:
+            continue
+        if name.endswith("features"):
+            old, new = set(before.split()), set(now.split())
+            before, now = (
+                f"with {shorten(' '.join(sorted(only)), 60) or 'no others'}" for only in (old - new, new - old)
+            )
+        found.append(f"{name} {before}, now {now}")
+    return found
 
 
 def changed_files(recorded: Mapping[str, str], current: Mapping[str, str]) -> list[str]:

@@ -14,6 +14,7 @@ from ...definition.test import Test
 from ..abilities import Abilities, of_processes
 from ..kind import Setting, WorldKind
 from ..provenance import Provenance, provenance
+from ..tracer.host import properties
 from ..tracer.tracer import VERSION, is_supported
 from ..world import World
 from .command import command_of, fingerprint
@@ -60,7 +61,7 @@ def _simulated_provenance(system: System, test: Test) -> Provenance:
     """A seed gives the same run only with the same program, so its files are told apart by their content."""
     files = fingerprint(command_of(system.program, dict(test.binaries)))
     programs = {name: f"{command} ({files})" for name, command in test.binaries}
-    return provenance(system.deploy.__module__, programs, kernel=VERSION)
+    return msgspec.structs.replace(provenance(system.deploy.__module__, programs, kernel=VERSION), host=properties())
 
 
 def _open(setting: Setting) -> AbstractContextManager[World]:

@@ -27,6 +27,7 @@ class Machine:
         self.name = name
         self.number = len(simulation.wakes)
         simulation.wakes.append(self.wake)
+        simulation.names.append(name)
         self.up = self.paused = False
         self.code: int | None = None
         """The exit code of a program that has ended by itself."""

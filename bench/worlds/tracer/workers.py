@@ -19,7 +19,8 @@ from ..processes.clients.line import Line
 from ..processes.clients.mailbox import Mailbox
 from ..processes.launch import search_path
 from ..processes.networks.link import CHUNK
-from .environment import FIXED
+from .call_log import ADAPTER
+from .environment import of_adapter
 from .machine import Machine
 from .relay import Relay
 from .simulation import WORKSPACE, Simulation
@@ -42,7 +43,7 @@ class TracedLauncher:
     def __init__(
         self, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str, workspace: Path, log: Path
     ) -> None:
-        self.machine = Machine(simulation, "the adapter", self._ran, address)
+        self.machine = Machine(simulation, ADAPTER, self._ran, address)
         self.machine.look = 0  # Imports read the clock at each lock, and how often depends on Python's search path.
         self._simulation = simulation
         self._clock = clock
@@ -53,7 +54,7 @@ class TracedLauncher:
             program = f"from {worker.__name__} import call_bench; call_bench()"
             command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / DOOR)]
             directory = os.getcwd() if os.access(os.getcwd(), os.X_OK) else "."
-            self.machine.start([command], directory, log, {**os.environ, **FIXED, "PYTHONPATH": search_path()})
+            self.machine.start([command], directory, log, {**of_adapter(os.environ), "PYTHONPATH": search_path()})
             self.machine.wake()
             self.control: Line = self.line(self._accept(door, log))
             self.descriptors = self._accept(door, log)

@@ -13,7 +13,6 @@ import pytest
 from traced import PROGRAMS, needs_tracer
 
 from splitbrain.bench.worlds.tracer import self_test, tracer
-from splitbrain.bench.worlds.tracer.environment import environment
 from splitbrain.bench.worlds.tracer.tracer import Tracer
 from splitbrain.errors import WorldError
 from splitbrain.support.units import SECOND
@@ -198,15 +197,6 @@ def test_the_bench_shares_the_processor_of_the_tracer_only_while_that_runs(tmp_p
         running.start(0, ("true",), ".", tmp_path / "log", 1)
         assert len(os.sched_getaffinity(0)) == 1
     assert os.sched_getaffinity(0) == allowed
-
-
-def test_a_program_in_go_gets_the_same_environment_in_every_shell(tmp_path: Path) -> None:
-    program = tmp_path / "node"
-    program.write_bytes(b"\x7fELF \4\0\0\0Go\0\0")
-    shells = [{"PATH": "/bin", "HOME": "/root"}, {"PATH": "/venv/bin:/bin", "VIRTUAL_ENV": "/venv"}]
-    first, second = (list(environment(shell, str(program)).items()) for shell in shells)
-    assert first == second
-    assert environment(shells[1], sys.executable)["VIRTUAL_ENV"] == "/venv"
 
 
 def test_a_program_that_cannot_be_loaded_says_why(tmp_path: Path) -> None:

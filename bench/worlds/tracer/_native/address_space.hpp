@@ -60,8 +60,15 @@ inline void shift_stack(Thread& thread) {
     set_registers(thread, thread.registers);
 }
 
+// Lets the instruction cpuid raise SIGSEGV (calls/cpuid.hpp). A processor that cannot do this refuses.
+inline void trap_cpuid(Thread& thread) {
+    constexpr Word set_cpuid = 0x1012;
+    inject(thread, vdso_call_address(), SYS_arch_prctl, {set_cpuid, 0});
+}
+
 inline void prepare_address_space(Thread& thread) {
     attach_vdso(thread);
+    trap_cpuid(thread);
     shift_heap_and_mappings(thread);
     shift_stack(thread);
 }

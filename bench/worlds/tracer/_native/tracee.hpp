@@ -141,6 +141,13 @@ inline void answer(Thread& thread, int64_t result) {
     set_registers(thread, registers);
 }
 
+// The result of a call that the kernel has carried out.
+inline int64_t result_of(const Thread& thread) {
+    user_regs_struct registers;
+    trace(PTRACE_GETREGS, thread.id, 0, &registers);
+    return registers.rax;
+}
+
 // Has the thread make the same call again when it goes on.
 inline void repeat(Thread& thread) {
     thread.registers.rip -= call_length;

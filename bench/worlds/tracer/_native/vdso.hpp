@@ -4,6 +4,7 @@
 #include <elf.h>
 #include <sys/shm.h>
 
+#include <climits>
 #include <cstddef>
 
 #include "clock.hpp"
@@ -89,6 +90,12 @@ namespace tracer {
 constexpr Word vdso_address = 0x7f00'0000'0000;  // in each program; the sanitizers allow mappings here
 constexpr unsigned symbol_count = 5;             // ELF leaves the first one empty
 
+// The arguments of an execve that the tracer has changed (caller.hpp).
+struct ExecArguments {
+    char path[PATH_MAX];
+    Word words[1024];
+};
+
 struct Vdso {
     Elf64_Ehdr header;
     Elf64_Phdr segments[2];
@@ -105,6 +112,7 @@ struct Vdso {
     char names[128];
     alignas(2048) char code[2048];
     Page page;
+    ExecArguments exec_arguments;
 };
 
 static_assert(offsetof(Vdso, page) == 4096 && offsetof(Vdso, page) - offsetof(Vdso, code) == 2048);
@@ -112,8 +120,9 @@ static_assert(offsetof(Page, looks_left) == 8 && offsetof(Page, look_takes) == 1
 static_assert(offsetof(Page, origins) == 24 && clock_count == 16);
 
 inline int vdso_segment;
+inline ExecArguments* exec_arguments;
 
-// The address at which programs see a field of the page.
+// The address at which programs see a field of the page, or one that follows it.
 inline Word shared_address(const void* field) {
     return vdso_address + offsetof(Vdso, page) + (static_cast<const char*>(field) - reinterpret_cast<char*>(page));
 }
@@ -179,6 +188,7 @@ inline void make_vdso() {
     write_symbols(vdso);
     std::memcpy(vdso.code, vdso_code, vdso_end - vdso_code);
     page = &vdso.page;
+    exec_arguments = &vdso.exec_arguments;
 }
 
 }  // namespace tracer

@@ -24,23 +24,31 @@ inline void restore_fault_action(Thread& thread) {
     trace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
 }
 
-// The thread has stopped for SIGSEGV. Says whether one of the two instructions was the cause.
-inline bool answer_cycle_counter(Thread& thread) {
+// The thread has stopped for SIGSEGV. Gives the first bytes of the instruction, if the processor has refused it.
+inline std::string refused_instruction(Thread& thread) {
     siginfo_t signal;
     trace(PTRACE_GETSIGINFO, thread.id, 0, &signal);
-    if (signal.si_code != SI_KERNEL) return false;
+    if (signal.si_code != SI_KERNEL) return "";
     read_registers(thread);
-    user_regs_struct& registers = thread.registers;
-    std::string code = load_text(thread, registers.rip, 3);
+    return load_text(thread, thread.registers.rip, 3);
+}
+
+// The tracer has carried out the instruction, whose results are in `thread.registers`.
+inline void skip_instruction(Thread& thread, int length) {
+    thread.registers.rip += length;
+    set_registers(thread, thread.registers);
+    restore_fault_action(thread);
+}
+
+// Says whether the refused instruction is one of the two.
+inline bool answer_cycle_counter(Thread& thread, const std::string& code) {
     bool is_rdtscp = code == "\x0f\x01\xf9";
     if (!is_rdtscp && code.substr(0, 2) != "\x0f\x31") return false;
     Word cycles = shown_by(CLOCK_MONOTONIC);
-    registers.rax = uint32_t(cycles);
-    registers.rdx = cycles >> 32;
-    registers.rip += is_rdtscp ? 3 : 2;
-    if (is_rdtscp) registers.rcx = 0;
-    set_registers(thread, registers);
-    restore_fault_action(thread);
+    thread.registers.rax = uint32_t(cycles);
+    thread.registers.rdx = cycles >> 32;
+    if (is_rdtscp) thread.registers.rcx = 0;
+    skip_instruction(thread, is_rdtscp ? 3 : 2);
     return true;
 }
 

@@ -27,7 +27,7 @@ inline bool is_loopback(uint32_t address) { return ntohl(address) >> IN_CLASSA_N
 inline std::string name_of(uint32_t host) {
     for (const HostName& each : host_names)
         if (each.address == host) return each.name;
-    return inet_ntoa({host});
+    return host ? inet_ntoa({host}) : "localhost";
 }
 
 // The text of the file at this path, if it is one by which programs resolve names. No name server answers.
@@ -42,7 +42,6 @@ inline std::optional<std::string> resolver_file(const Process& process, std::str
 }
 
 inline void on_uname(Thread& thread) {
-    if (!thread.process.host) return;
     utsname names;
     uname(&names);
     std::memset(names.nodename, 0, sizeof names.nodename);

@@ -31,6 +31,30 @@ inline void on_getrusage(Thread& thread) {
     answer(thread, 0);
 }
 
+// getrlimit, setrlimit and prlimit for the number of open files. Many servers size their tables by it, so it must not
+// be the caller's. The real limit follows the simulated one as far as it can.
+inline void on_open_files_limit(Thread& thread) {
+    Word call = thread.call(), given = 0, asked = 0;
+    if (call == SYS_prlimit64) {
+        if (pid_t other = thread.argument(0); other && other != thread.process.id) return;
+        given = thread.argument(2), asked = thread.argument(3);
+    } else {
+        (call == SYS_setrlimit ? given : asked) = thread.argument(1);
+    }
+    rlimit before = thread.process.open_files;
+    if (given) {
+        rlimit wanted = load<rlimit>(thread, given), real;
+        if (wanted.rlim_cur > wanted.rlim_max) throw Refusal{EINVAL};
+        if (wanted.rlim_max > before.rlim_max) throw Refusal{EPERM};
+        thread.process.open_files = wanted;
+        getrlimit(RLIMIT_NOFILE, &real);
+        real.rlim_cur = std::min(wanted.rlim_cur, real.rlim_max);
+        prlimit(thread.id, RLIMIT_NOFILE, &real, nullptr);
+    }
+    store(thread, asked, before);
+    answer(thread, 0);
+}
+
 inline void on_times(Thread& thread) {
     store(thread, thread.argument(0), tms{});
     answer(thread, shown_by(CLOCK_MONOTONIC) / clock_tick);

@@ -1,8 +1,12 @@
-// The files of /proc that differ from run to run, as programs see them here.
+// The files of /proc that differ from run to run or from machine to machine, as programs see them here.
 #pragma once
 #include <cstdio>
 #include <sstream>
 
+#include "../call_log.hpp"
+#include "../caller.hpp"
+#include "../random_device.hpp"
+#include "hosts.hpp"
 #include "machine.hpp"
 
 namespace tracer {
@@ -20,10 +24,11 @@ inline std::string lines_of(const std::string& path, std::initializer_list<std::
 }
 
 // Programs such as Valkey read the cycle counter instead of the clock, if the flags promise that its rate is constant.
-// Here each reading of the counter is a stop, and a reading of the clock is not. So those flags are left out.
+// Here each reading of the counter is a stop, and a reading of the clock is not. So those flags are left out, and
+// so are those of the random instructions (cpuid.hpp).
 inline std::string cpuinfo() {
     std::string model = lines_of("/proc/cpuinfo", {"vendor_id", "cpu family", "model", "flags"}), text;
-    for (std::string flag : {" constant_tsc", " nonstop_tsc"})
+    for (std::string flag : {" constant_tsc", " nonstop_tsc", " rdrand", " rdseed"})
         if (size_t at = model.find(flag + " "); at != std::string::npos) model.erase(at, flag.size());
     for (int number = 0; number < processors; number++)
         text += "processor\t: " + std::to_string(number) + "\n" + model + "cpu MHz\t\t: 1000.000\n\n";
@@ -61,36 +66,148 @@ inline std::string uuid(Random& entropy) {
     return text;
 }
 
-inline std::optional<std::string> process_file(const Process& process, std::string_view name) {
-    std::string folder = "/proc/" + std::to_string(process.id) + "/";
+// Lines with a name and a count of zero each.
+inline std::string zero_counts(std::initializer_list<const char*> names) {
+    std::string text;
+    for (std::string name : names) text += name + " 0\n";
+    return text;
+}
+
+inline std::string limits(const Process& process) {
+    char open_files[96];
+    std::snprintf(open_files, sizeof open_files, "%-26s%-21lu%-21lu%-10s\n", "Max open files",
+                  process.open_files.rlim_cur, process.open_files.rlim_max, "files");
+    std::string path = "/proc/" + std::to_string(process.id) + "/limits";
+    return lines_of(path, {"Limit", "Max cpu time", "Max file size", "Max data size"}) + open_files +
+           lines_of(path, {"Max address space"});
+}
+
+// The folder /proc/net is that of the tracer's namespace, but a few of its files count for the whole machine.
+inline std::optional<std::string> network_file(std::string_view name) {
+    if (name == "sockstat") return "sockets: used 0\n";
+    if (name == "softnet_stat" || name == "protocols" || begins_with(name, "stat/")) return "";
+    return std::nullopt;
+}
+
+// A file in the folder of a process, or of one of its threads.
+inline std::optional<std::string> process_file(const Process& process, const std::string& folder,
+                                               std::string_view name) {
     if (name == "stat") return process_stat(folder);
     if (name == "statm") return "16384 4096 1024 256 0 4096 0\n";
     if (name == "status")  // SigQ is left out, because it counts the signals of all of the user's processes.
         return lines_of(folder + "status", {"Name", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads", "SigPnd", "SigBlk",
                                             "SigIgn", "SigCgt", "Cap"}) +
                "VmSize:\t65536 kB\nVmHWM:\t16384 kB\nVmRSS:\t16384 kB\n";
+    if (name == "io")
+        return zero_counts({"rchar:", "wchar:", "syscr:", "syscw:", "read_bytes:", "write_bytes:",
+                            "cancelled_write_bytes:"});
+    if (name == "schedstat") return "0 0 0\n";
+    if (name == "oom_score") return "0\n";
+    if (name == "limits") return limits(process);
     if (name == "cgroup") return "0::/\n";
+    if (name == "cpuset") return "/\n";
     if (name == "mountinfo") return "1 1 0:1 / / rw - rootfs rootfs rw\n";
     if (name == "mounts") return "rootfs / rootfs rw 0 0\n";
-    return std::nullopt;
+    if (name == "smaps" || name == "smaps_rollup")
+        return "00400000-04400000 ---p 00000000 00:00 0 [rollup]\nRss: 16384 kB\nPss: 16384 kB\nPrivate_Dirty: 0 kB\n";
+    for (auto empty : {"sched", "numa_maps", "mountstats", "autogroup", "pagemap"})
+        if (name == empty) return "";
+    return begins_with(name, "net/") ? network_file(name.substr(4)) : std::nullopt;
 }
 
-// The text of the file at this path, if it is simulated.
-inline std::optional<std::string> proc_file(const Thread& thread, std::string_view path) {
-    if (!begins_with(path, "/proc/")) return std::nullopt;
-    std::string_view name = path.substr(std::strlen("/proc/"));
+// The settings of the kernel stay real, except those that count, or that follow from the size of the machine.
+inline std::optional<std::string> kernel_setting(const Thread& thread, std::string_view name) {
+    static const std::map<std::string_view, std::string> fixed = {
+        {"fs/aio-nr", "0"},
+        {"fs/dentry-negative", "0"},
+        {"fs/dentry-state", "0\t0\t45\t0\t0\t0"},
+        {"fs/file-max", "1048576"},
+        {"fs/file-nr", "0\t0\t1048576"},
+        {"fs/inode-nr", "0\t0"},
+        {"fs/inode-state", "0\t0\t0\t0\t0\t0\t0"},
+        {"kernel/pid_max", "4194304"},
+        {"kernel/pty/nr", "0"},
+        {"kernel/random/boot_id", "00000000-0000-4000-8000-000000000000"},
+        {"kernel/random/entropy_avail", "256"},
+        {"kernel/threads-max", "32768"},
+        {"vm/max_map_count", "1048576"},
+        {"vm/overcommit_memory", "0"},
+    };
+    if (name == "kernel/random/uuid") return uuid(thread.node().entropy);
+    if (name == "kernel/hostname") return name_of(thread.process.host) + "\n";
+    auto found = fixed.find(name);
+    return found == fixed.end() ? std::nullopt : std::optional(found->second + "\n");
+}
+
+// All files about the machine that are not named here are empty, as on one without devices.
+inline std::optional<std::string> machine_file(const std::string& name) {
     if (name == "cpuinfo") return cpuinfo();
     if (name == "stat") return machine_stat();
     if (name == "meminfo") return meminfo();
     if (name == "loadavg") return "0.00 0.00 0.00 1/1 1\n";
     if (name == "uptime") return std::to_string(shown_by(CLOCK_MONOTONIC) / second) + ".00 0.00\n";
     if (name == "cgroups") return "#subsys_name\thierarchy\tnum_cgroups\tenabled\n";
-    if (name == "mounts") return process_file(thread.process, name);
-    if (name == "sys/kernel/random/uuid") return uuid(thread.node().entropy);
-    if (name == "sys/kernel/random/boot_id") return "00000000-0000-4000-8000-000000000000\n";
-    for (std::string own : {std::string("self/"), std::to_string(thread.process.id) + "/"})
-        if (begins_with(name, own)) return process_file(thread.process, name.substr(own.size()));
-    return std::nullopt;
+    if (name == "swaps") return "Filename\tType\tSize\tUsed\tPriority\n";
+    if (name == "filesystems") return "nodev\trootfs\nnodev\tproc\nnodev\ttmpfs\n";
+    if (name == "vmstat") return zero_counts({"pgpgin", "pgpgout", "pswpin", "pswpout", "pgfault", "pgmajfault"});
+    if (begins_with(name, "pressure/"))
+        return "some avg10=0.00 avg60=0.00 avg300=0.00 total=0\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=0\n";
+    if (name == "version" || begins_with(name, "sysvipc/")) return std::nullopt;  // the latter are of the namespace
+    struct stat file;
+    return stat(("/proc/" + name).c_str(), &file) == 0 && S_ISREG(file.st_mode) ? std::optional("") : std::nullopt;
+}
+
+// Takes the first name off a path: "self/task/7/stat" gives "self", and becomes "task/7/stat".
+inline std::string take_name(std::string& path) {
+    std::string name = path.substr(0, path.find('/'));
+    path.erase(0, name.size() + 1);
+    return name;
+}
+
+// The path of an open or openat from the root, without "." and "..". Symbolic links stay.
+inline std::string full_path(const Thread& thread, std::string path) {
+    if (path[0] != '/') {
+        int folder = thread.call() == SYS_openat ? thread.argument(0) : AT_FDCWD;
+        std::string link = folder == AT_FDCWD ? "/cwd" : "/fd/" + std::to_string(folder);
+        path = target_of("/proc/" + std::to_string(thread.id) + link) + "/" + path;
+    }
+    std::string full;
+    while (!path.empty()) {
+        std::string name = take_name(path);
+        if (name == "..")
+            full.erase(std::min(full.size(), full.rfind('/')));
+        else if (!name.empty() && name != ".")
+            full += "/" + name;
+    }
+    return full;
+}
+
+// The text of the file at this full path, if it is one of /proc that is simulated.
+inline std::optional<std::string> proc_text(const Thread& thread, const std::string& path) {
+    if (!begins_with(path, "/proc/")) return std::nullopt;
+    const std::string name = path.substr(std::strlen("/proc/"));
+    std::string rest = name, first = take_name(rest);
+    if (first == "sys") return kernel_setting(thread, rest);
+    if (first == "net" || first == "mounts") return process_file(thread.process, "", name);
+    pid_t id = first == "self" ? thread.process.id : first == "thread-self" ? thread.id : std::atoi(first.c_str());
+    if (!id) return machine_file(name);
+    std::string folder = "/proc/" + std::to_string(id) + "/";
+    if (begins_with(rest, "task/")) {
+        folder += take_name(rest) + "/";
+        folder += take_name(rest) + "/";
+    }
+    if (access((folder + rest).c_str(), F_OK) < 0) return std::nullopt;
+    return process_file(thread.process, folder, rest);
+}
+
+// The bytes that a program gets in place of the file that its open or openat names, if there are any.
+inline std::optional<std::string> proc_file(const Thread& thread, const std::string& path) {
+    Word flags = thread.argument(thread.call() == SYS_openat ? 2 : 1);
+    if ((flags & O_ACCMODE) == O_WRONLY) return std::nullopt;
+    std::string full = full_path(thread, path);
+    call_log.add_path(path[0] == '/' ? path : full);
+    if (auto text = proc_text(thread, full)) return text;
+    return (flags & O_ACCMODE) == O_RDONLY && path[0] == '/' ? seeded_library(path) : std::nullopt;
 }
 
 }  // namespace tracer

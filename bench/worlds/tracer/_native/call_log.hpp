@@ -1,0 +1,88 @@
+// Writes down the calls of all nodes, and the files that they read. ../call_log.py reads both files.
+// It only looks, so a run is the same with and without it.
+#pragma once
+#include "tracee.hpp"
+
+namespace tracer {
+
+// FNV-1a. Unlike std::hash, it is the same with every compiler.
+inline uint32_t hash_of(std::string_view bytes) {
+    uint32_t hash = 0x811c9dc5;
+    for (unsigned char byte : bytes) hash = (hash ^ byte) * 0x1000193;
+    return hash;
+}
+
+class CallLog {
+public:
+    // In the working directory.
+    void open() {
+        constexpr int flags = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC;
+        calls_ = Descriptor(::open(".calls", flags, 0600));
+        paths_ = Descriptor(::open(".paths", flags, 0600));
+    }
+
+    void close() { flush(); }
+
+    // `data` is a hash of the bytes that the call writes.
+    void add_call(const Thread& thread, uint32_t data) {
+        Time step = now() - std::exchange(last_, now());
+        unwritten_.push_back({step, data, uint16_t(thread.node().number), uint16_t(thread.call()), thread.id});
+        count_++;
+        if (unwritten_.size() == batch) flush();
+    }
+
+    void add_path(const std::string& path) {
+        if (path[0] == '/' && known_.insert(path).second) write_all(*paths_, {path.c_str(), path.size() + 1});
+    }
+
+    bool is_full() const { return count_ >= most_calls; }
+
+private:
+    static constexpr size_t batch = 4096, most_calls = 5'000'000;
+
+    struct __attribute__((packed)) Entry {
+        Time step;  // from the entry before; such differences compress well
+        uint32_t data;
+        uint16_t node, call;
+        pid_t thread;
+    };
+
+    Descriptor calls_, paths_;
+    std::vector<Entry> unwritten_;
+    std::set<std::string> known_;
+    size_t count_ = 0;
+    Time last_ = 0;
+
+    void flush() {
+        write_all(*calls_, {reinterpret_cast<char*>(unwritten_.data()), unwritten_.size() * sizeof(Entry)});
+        unwritten_.clear();
+    }
+};
+
+inline CallLog call_log;
+
+// A hash of the first bytes that a call writes; 0 for other calls. Lines for the log are left out, because they may
+// have paths of this machine.
+inline uint32_t hash_of_written(const Thread& thread) {
+    constexpr size_t most = 256;
+    Word call = thread.call(), descriptor = thread.argument(0);
+    if (descriptor == STDERR_FILENO || (descriptor == STDOUT_FILENO && thread.node().is_on_network)) return 0;
+    try {
+        iovec first{reinterpret_cast<void*>(thread.argument(1)), thread.argument(2)};
+        if (call == SYS_writev && thread.argument(2))
+            first = load<iovec>(thread, thread.argument(1));
+        else if (call != SYS_write && call != SYS_sendto)
+            return 0;
+        auto bytes = load_array<char>(thread, Word(first.iov_base), std::min(first.iov_len, most));
+        return hash_of({bytes.data(), bytes.size()}) + first.iov_len;
+    } catch (Refusal) {
+        return 0;
+    }
+}
+
+// Calls that take no time are left out, because equal runs differ in them: they follow the search paths.
+inline void log_call(const Thread& thread, Time takes) {
+    if (takes && !call_log.is_full()) call_log.add_call(thread, hash_of_written(thread));
+}
+
+}  // namespace tracer

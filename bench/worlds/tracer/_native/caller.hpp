@@ -1,0 +1,71 @@
+// The programs and the home of the user who runs the bench, under names that are the same for all users.
+// ../environment.py puts these names into PATH and HOME.
+#pragma once
+#include <dirent.h>
+
+#include <sstream>
+
+#include "tracee.hpp"
+#include "vdso.hpp"
+
+namespace tracer {
+
+inline const std::string caller_folder = "/sys/caller", caller_programs = caller_folder + "/bin/";
+
+inline std::string target_of(const std::string& link) {
+    char target[PATH_MAX];
+    return std::string(target, std::max<ssize_t>(0, readlink(link.c_str(), target, sizeof target - 1)));
+}
+
+// Programs have these folders in their own PATH.
+inline bool is_system_folder(const std::string& folder) {
+    static const std::set<std::string> all = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
+                                              "/usr/bin",        "/sbin",          "/bin"};
+    return all.count(folder);
+}
+
+// Links to the programs of a folder, except to those that the system's folders before it in PATH have too.
+inline void link_programs(const std::string& folder, const std::vector<std::string>& system_folders) {
+    std::unique_ptr<DIR, int (*)(DIR*)> listing(opendir(folder.c_str()), closedir);
+    while (dirent* entry = listing ? readdir(listing.get()) : nullptr) {
+        std::string name = entry->d_name;
+        auto has_it = [&](const std::string& earlier) { return access((earlier + "/" + name).c_str(), X_OK) == 0; };
+        if (entry->d_type == DT_DIR || std::any_of(system_folders.begin(), system_folders.end(), has_it)) continue;
+        std::ignore = symlink((folder + "/" + name).c_str(), (caller_programs + name).c_str());  // the first one stays
+    }
+}
+
+// The tracer itself has the caller's PATH and HOME.
+inline void link_caller() {
+    constexpr auto problem = "the programs in PATH cannot be linked";
+    check(mkdir(caller_folder.c_str(), 0755), problem);
+    check(mkdir(caller_programs.c_str(), 0755), problem);
+    const char *home = getenv("HOME"), *path = getenv("PATH");
+    if (home && *home) check(symlink(home, (caller_folder + "/home").c_str()), problem);
+    std::istringstream folders(path ? path : "");
+    std::vector<std::string> system_folders;
+    for (std::string folder; std::getline(folders, folder, ':');)
+        is_system_folder(folder) ? system_folders.push_back(folder) : link_programs(folder, system_folders);
+}
+
+// If execve names one of the links, it gets the program's real path instead, also as the first argument. Scripts and
+// Python's virtual environments find their other files by that path.
+inline void follow_caller_link(Thread& thread) {
+    std::string link = thread.call() == SYS_execve ? load_text(thread, thread.argument(0), PATH_MAX) : "";
+    std::string program = link.rfind(caller_programs, 0) == 0 ? target_of(link) : "";
+    if (program.empty() || !thread.argument(1)) return;
+    ExecArguments& given = *exec_arguments;
+    for (size_t count = 0; !count || given.words[count - 1]; count++) {
+        if (count == std::size(given.words)) return;
+        given.words[count] = load<Word>(thread, thread.argument(1) + count * sizeof(Word));
+    }
+    std::strcpy(given.path, program.c_str());
+    std::string name = load_text(thread, given.words[0], PATH_MAX);
+    if (name == link || caller_programs + name == link) given.words[0] = shared_address(given.path);
+    user_regs_struct registers = thread.registers;
+    registers.rdi = shared_address(given.path);
+    registers.rsi = shared_address(given.words);
+    set_registers(thread, registers);
+}
+
+}  // namespace tracer

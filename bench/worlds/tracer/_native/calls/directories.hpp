@@ -1,0 +1,59 @@
+// A directory is listed in the same order on every file system: by a hash of the names, as ext4 does with a secret key.
+#pragma once
+#include <dirent.h>
+#include <linux/magic.h>
+#include <sys/statfs.h>
+
+#include "../call_log.hpp"
+
+namespace tracer {
+
+constexpr off_t after_last_entry = INT32_MAX;  // every file system lets a directory be at this position
+
+// The records of all entries, by the positions that follow them. A position stays valid when other entries are removed.
+// None if the kernel refuses to list the directory.
+inline std::multimap<off_t, std::string> entries_of(const Descriptor& directory) {
+    std::multimap<off_t, std::string> entries;
+    alignas(dirent64) static char block[1 << 15];
+    lseek(*directory, 0, SEEK_SET);
+    for (long size; (size = syscall(SYS_getdents64, *directory, block, sizeof block)) > 0;)
+        for (char* at = block; at < block + size;) {
+            auto& entry = *reinterpret_cast<dirent64*>(at);
+            std::string_view name = entry.d_name;
+            entry.d_off = name == "." ? 1 : name == ".." ? 2 : 3 + hash_of(name) % (after_last_entry - 3);
+            entries.emplace(entry.d_off, std::string(at, entry.d_reclen));
+            at += entry.d_reclen;
+        }
+    return entries;
+}
+
+inline bool is_listed_by_kernel(const Descriptor& file) {
+    struct stat status;
+    struct statfs system;
+    return fstat(*file, &status) < 0 || !S_ISDIR(status.st_mode) || !status.st_nlink ||
+           fstatfs(*file, &system) < 0 || system.f_type == PROC_SUPER_MAGIC;
+}
+
+inline void on_getdents(Thread& thread) {
+    Descriptor directory = copy_of(thread, thread.argument(0));
+    off_t position = lseek(*directory, 0, SEEK_CUR);
+    if (position < 0 || is_listed_by_kernel(directory)) return;
+    if (position == after_last_entry) return answer(thread, 0);
+    auto entries = entries_of(directory);
+    std::string listed;
+    auto next = entries.upper_bound(position);
+    while (next != entries.end()) {
+        std::string records;  // Names with the same hash go together, because no position lies between them.
+        auto end = entries.upper_bound(next->first);
+        for (auto each = next; each != end; each++) records += each->second;
+        if (listed.size() + records.size() > uint32_t(thread.argument(2))) break;
+        listed += records;
+        position = std::exchange(next, end)->first;
+    }
+    lseek(*directory, next == entries.end() ? after_last_entry : position, SEEK_SET);
+    if (listed.empty() && next != entries.end()) throw Refusal{EINVAL};
+    store_bytes(thread, thread.argument(1), listed);
+    answer(thread, listed.size());
+}
+
+}  // namespace tracer

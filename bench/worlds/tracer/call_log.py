@@ -1,0 +1,168 @@
+"""The system calls of a traced run, and the files that it read. Two logs show where two runs part, and why.
+
+The tracer writes two files into the workspace (_native/call_log.hpp). A run keeps both as one gzip file: a line of
+JSON (`Head`), and then the tracer's entries.
+"""
+
+import gzip
+import os
+import zlib
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from struct import Struct
+from typing import Final, NamedTuple
+
+import msgspec
+
+FORMAT: Final = 1
+ADAPTER: Final = "the adapter"
+"""The name of the machine of a database's adapter and its clients."""
+HASHED: Final = 1 << 20
+"""So many bytes of a file are hashed. A library has the hash of its build in the first ones."""
+
+_ENTRY: Final = Struct("=qIHHi")
+_SIMULATED: Final = ("/sys/", "/proc/", "/dev/", "/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf")
+_NAMES: Final = {
+    1: "write",
+    20: "writev",
+    44: "sendto",
+    46: "sendmsg",
+    307: "sendmmsg",
+    40: "sendfile",
+    275: "splice",
+    41: "socket",
+    42: "connect",
+    43: "accept",
+    288: "accept4",
+    48: "shutdown",
+    49: "bind",
+    50: "listen",
+    51: "getsockname",
+    52: "getpeername",
+    54: "setsockopt",
+    55: "getsockopt",
+    7: "poll",
+    271: "ppoll",
+    23: "select",
+    270: "pselect6",
+    232: "epoll_wait",
+    281: "epoll_pwait",
+    441: "epoll_pwait2",
+    202: "futex",
+    24: "sched_yield",
+    35: "nanosleep",
+    230: "clock_nanosleep",
+    228: "clock_gettime",
+    38: "setitimer",
+    223: "timer_settime",
+    286: "timerfd_settime",
+    318: "getrandom",
+    62: "kill",
+    234: "tgkill",
+    128: "rt_sigtimedwait",
+    61: "wait4",
+    247: "waitid",
+    98: "getrusage",
+    74: "fsync",
+    75: "fdatasync",
+    26: "msync",
+    73: "flock",
+    209: "io_submit",
+    208: "io_getevents",
+}
+"""The usual calls that take time, by their numbers on x86-64."""
+
+
+class Call(NamedTuple):
+    """`time` is by the machine's clock, in nanoseconds since the history began. `data` is a hash of written bytes."""
+
+    time: int
+    machine: str
+    thread: int
+    name: str
+    data: int
+
+
+class Head(msgspec.Struct, frozen=True, kw_only=True):
+    """`origin` is the time of the simulation at which the history begins. `files` has a hash for each file outside the
+    workspace that a program has opened, such as a library, as the file was after the run."""
+
+    format: int = FORMAT
+    machines: Sequence[str]
+    origin: int
+    files: dict[str, str]
+
+
+@dataclass(frozen=True)
+class TracerFiles:
+    """The two files, as the tracer has written them."""
+
+    entries: bytes = b""
+    paths: bytes = b""
+
+    @classmethod
+    def take(cls, workspace: Path) -> "TracerFiles":
+        """Read and remove the files of a tracer that has ended."""
+        return cls(_take(workspace / ".calls"), _take(workspace / ".paths"))
+
+    def packed(self, machines: Sequence[str], origin: int) -> bytes:
+        """The file that a run keeps."""
+        paths = {_source_of(path) for path in os.fsdecode(self.paths).split("\0") if not path.startswith(_SIMULATED)}
+        files = {path: digest for path in sorted(paths) if path.isprintable() and (digest := _hash(path))}
+        head = msgspec.json.encode(Head(machines=machines, origin=origin, files=files))
+        return gzip.compress(head + b"\n" + self.entries, compresslevel=1, mtime=0)
+
+
+@dataclass(frozen=True)
+class CallLog:
+    head: Head
+    entries: bytes
+
+    @classmethod
+    def of(cls, packed: bytes) -> "CallLog | None":
+        """None if the bytes are no log in this format."""
+        try:
+            line, _, entries = gzip.decompress(packed).partition(b"\n")
+            head = msgspec.json.decode(line, type=Head)
+        except (OSError, EOFError, zlib.error, msgspec.DecodeError):
+            return None
+        return cls(head, entries[: len(entries) - len(entries) % _ENTRY.size]) if head.format == FORMAT else None
+
+    def calls(self) -> Iterator[Call]:
+        """The calls from the first one of a server on.
+
+        Equal runs differ in how the adapter is loaded, and in the paths that it tells the bench. So its first calls and
+        its data are left out.
+        """
+        machines, time, has_begun = dict(enumerate(self.head.machines)), -self.head.origin, False
+        for step, data, node, number, thread in _ENTRY.iter_unpack(self.entries):
+            time += step
+            machine = machines.get(node, "?")
+            has_begun |= machine != ADAPTER
+            if has_begun:
+                yield Call(time, machine, thread, _NAMES.get(number) or f"call {number}", data * (machine != ADAPTER))
+
+
+def _take(path: Path) -> bytes:
+    data = b""
+    with suppress(OSError):  # The run does not depend on its log.
+        data = path.read_bytes()
+        path.unlink()
+    return data
+
+
+def _source_of(path: str) -> str:
+    """Python reads `__pycache__/a.cpython-311.pyc` in place of `a.py`, if it is there."""
+    folder, cache, name = path.rpartition("/__pycache__/")
+    return f"{folder}/{name.partition('.')[0]}.py" if cache else path
+
+
+def _hash(path: str) -> str:
+    """The size and the checksum of a file; "" if it is none."""
+    with suppress(OSError):
+        if os.path.isfile(path):
+            with open(path, "rb") as file:
+                return f"{os.path.getsize(path)}-{zlib.crc32(file.read(HASHED)):08x}"
+    return ""

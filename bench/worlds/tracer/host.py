@@ -1,0 +1,29 @@
+"""The properties of the real machine and its user that the tracer cannot hide, and on which a run may depend."""
+
+import os
+import platform
+from contextlib import suppress
+from pathlib import Path
+
+from .environment import SEARCH_PATHS
+
+
+def properties() -> dict[str, str]:
+    """The properties by their names, as a replay that differs shows them."""
+    processor = _first_processor()
+    variables = (name for names in SEARCH_PATHS.values() for name in names)
+    return {
+        "processor": processor.get("model name", ""),
+        "processor features": processor.get("flags", ""),
+        "Linux": platform.release(),
+        "C library": " ".join(platform.libc_ver()),
+        "user": "root" if os.geteuid() == 0 else "an ordinary user",
+        **{name: os.environ[name] for name in variables if name in os.environ},
+    }
+
+
+def _first_processor() -> dict[str, str]:
+    with suppress(OSError):
+        lines = (line.partition(":") for line in Path("/proc/cpuinfo").read_text().partition("\n\n")[0].splitlines())
+        return {name.strip(): value.strip() for name, _, value in lines}
+    return {}
