@@ -27,6 +27,8 @@ _OFFICIAL: Final = re.compile(
 _NEW_GALERA: Final = re.compile(
     r"wsrep[-_]new[-_]cluster|wsrep[-_]cluster[-_]address=gcomm://(\s|$)|MARIADB_GALERA_CLUSTER_BOOTSTRAP=yes"
 )
+_ROLE_SETTINGS: Final = "global/2964"
+"""PostgreSQL's table of the settings of roles and databases, pg_db_role_setting."""
 
 
 @dataclass(frozen=True)
@@ -116,12 +118,31 @@ def _postgres(engine: Engine, server: Container, words: Sequence[str]) -> Storag
     values = values_of(server)
     folder = _path(server, values.get("--data_directory") or values.get("--D") or values.get("PGDATA", ""))
     try:  # each unlogged table has such a file, which replaces it after a crash
-        unlogged = engine.ask("exec", server.id, "find", f"{folder}/base", "-name", "*_init")
+        unlogged = engine.ask(
+            "exec", server.id, "find", "-L", f"{folder}/base", f"{folder}/pg_tblspc", "-name", "*_init"
+        )
     except UsageError:
         return Storage([folder], Risk("may have unlogged tables, which a kill would empty"))
     if unlogged:
         return Storage([folder], Risk("has unlogged tables, which a kill would empty", is_certain=True))
-    return Storage([folder], witnesses=[f"{folder}/PG_VERSION", f"{folder}/pg_wal/archive_status"])
+    witnesses = [f"{folder}/PG_VERSION", f"{folder}/pg_wal/archive_status"]
+    return Storage([folder], _early_commits(engine, server, words[0], folder), witnesses)
+
+
+def _early_commits(engine: Engine, server: Container, program: str, folder: str) -> Risk | None:
+    """The risk if PostgreSQL answers a commit before it has written it: by a flag, by its files, or for some role."""
+    flags = {name[2:].replace("-", "_"): value for name, value in values_of(server).items() if name.startswith("--")}
+    files = ["-D", _path(server, flags.get("D", folder))]
+    files += [f"--config_file={flags['config_file']}"] if "config_file" in flags else []
+    try:
+        of_files = engine.ask("exec", server.id, program, "-C", "synchronous_commit", *files)
+        of_roles = engine.ask("exec", server.id, "cat", f"{folder}/{_ROLE_SETTINGS}")
+    except UsageError:
+        return Risk("does not show its setting synchronous_commit, so a kill may lose its newest commits")
+    setting = flags.get("synchronous_commit", of_files.decode(errors="replace").strip())
+    if re.search(rb"(?i)synchronous_commit=(off|false|no|0)", f"synchronous_commit={setting}".encode() + of_roles):
+        return Risk("has synchronous_commit=off, so a kill may lose its newest commits")
+    return None
 
 
 def _mariadb(engine: Engine, server: Container, words: Sequence[str]) -> Storage:

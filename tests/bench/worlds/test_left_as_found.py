@@ -374,14 +374,25 @@ def test_settings_are_read_from_the_file_of_redis(tmp_path: Path) -> None:
         assert "has /dev/shm on a tmpfs" in str(cluster_of(file).kill_risk)
 
 
-def test_unlogged_tables_are_not_emptied() -> None:
+def test_unlogged_tables_are_not_emptied_and_early_commits_are_in_doubt() -> None:
     programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
     options = f"--user=999 --env=PGDATA=/tmp/data --volume=tables:/tmp {IMAGE} {programs}"
     docker("run", "--rm", "--volume=/usr:/usr:ro", *f"{options}/initdb --no-sync --locale=C".split())
     with containers(f"--name=db {options}/postgres -k /tmp") as file:
         until(lambda: not subprocess.run(["docker", "exec", "db", programs / "pg_isready", "-qh/tmp"]).returncode, 0.2)
         assert cluster_of(file).kill_risk is None
-        docker("exec", "db", f"{programs}/psql", "-h/tmp", "-c", "create unlogged table mine (x int)")
+
+        def sql(*statements: str) -> None:
+            docker("exec", "db", f"{programs}/psql", "-h/tmp", *(f"-c{each}" for each in statements))
+
+        sql("alter system set synchronous_commit = off")
+        assert "synchronous_commit=off" in str(cluster_of(file).kill_risk)
+        sql("alter system reset all")
+        assert cluster_of(file).kill_risk is None
+        sql("alter database postgres set synchronous_commit = false", "checkpoint")
+        assert "synchronous_commit=off" in str(cluster_of(file).kill_risk)
+        docker("exec", "db", "mkdir", "/tmp/space")
+        sql("create tablespace space location '/tmp/space'", "create unlogged table mine (x int) tablespace space")
         with pytest.raises(UsageError, match="kill is refused: db has unlogged tables"):
             families(file, faults="kill")
 
