@@ -93,15 +93,22 @@ class Collector:
             events=tuple(replace(each, time=within_run(each.time)) for each in events),
             facts=(*record.facts, ("assertions", run_sentence(assertions))) if assertions else record.facts,
             warnings=(*record.warnings, *self._all_warnings()),
-            objection=("unknown", self._problem) if self._problem else record.objection,
+            objection=("unknown", problem) if (problem := self._problem or self._unflushed()) else record.objection,
+        )
+
+    def _unflushed(self) -> str:
+        """The problem if all files are empty. Each SDK begins with its version, so their buffers were lost."""
+        if not self._has_written or any(self._has_written.values()):
+            return ""
+        return (
+            f"{MAY_BE_LOST}, because the servers opened their files of assertions, but left them empty; "
+            f'write a first line such as {{"started": true}}, and {FLUSH}'
         )
 
     def _all_warnings(self) -> Iterator[str]:
         yield from self._warnings.values()
         for server, count in self._dropped.items():
             yield f"{server} wrote too many events, so {count:,} from the middle of the run are not shown"
-        if self._has_written and not any(self._has_written.values()) and not self._problem:
-            yield f"the servers opened their files of assertions, but left them empty; if assertions ran, {FLUSH}"
 
     def _take(self, server: str, chunk: Chunk) -> None:
         with self._lock:
@@ -127,13 +134,10 @@ class Collector:
             self._doubt(server, f"wrote a line that cannot be read; {reason}: {text}")
 
     def _end(self, server: str, stream: _Stream, time: int) -> None:
-        """A kill may have cut the last line. That is no error, but a whole entry without a line end counts."""
+        """A kill may have cut the last line. That is no error, unless a buffer was lost. A whole entry counts."""
         is_cut = bool(self._read(server, bytes(stream.rest), time))
-        if is_cut and stream.size % BUFFER == 0 and not self._problem:
-            self._warnings.setdefault(
-                "buffer",
-                f"{server} seems to buffer its file of assertions, so a kill lost its last lines: {FLUSH}",
-            )
+        if is_cut and stream.size % BUFFER == 0:
+            self._doubt(server, f"buffers its file of assertions, so a kill lost its last lines; {FLUSH}")
 
     def _read(self, server: str, line: bytes, time: int) -> str:
         """Note the entries of a line. Returns why it cannot be read, or ""."""

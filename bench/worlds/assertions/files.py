@@ -4,6 +4,7 @@ They must be regular files. The SDKs for Go, Rust and C++ truncate the file when
 own position. So each command of a server gets another file, and an overwritten file is noticed.
 """
 
+import re
 import shutil
 import time
 from collections.abc import Callable
@@ -20,10 +21,13 @@ import msgspec
 VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
 
 LARGEST: Final = 64 << 20
-"""Bytes that are read of one file."""
+"""Bytes of assertions and events that are read of one file."""
+MOST_GUIDANCE: Final = 4 << 30
+"""The same for the hints to a fuzzer. Some comparisons of the SDKs, such as `always_some`, write one at each call."""
 AT_ONCE: Final = 1 << 18
 OVERLAP: Final = 256
 """So many of the bytes that were read last are read again, to see whether they are still there."""
+_GUIDANCE: Final = re.compile(rb'\{\s*"antithesis_guidance"[^\n]*\n?')
 
 
 class Chunk(msgspec.Struct, frozen=True):
@@ -50,7 +54,7 @@ class GrowingFile:
         self._name = name
         self._descriptor = descriptor
         self._deliver = deliver
-        self._position = self._checksum = self._delivered = 0
+        self._position = self._checksum = self._delivered = self._guidance = 0
         self._overlap = b""
 
     def look(self, offset: int | None) -> None:
@@ -62,24 +66,32 @@ class GrowingFile:
             offset = min(0, status.st_mtime_ns - time.time_ns())
         if pread(self._descriptor, len(self._overlap), self._position - len(self._overlap)) != self._overlap:
             self._begin_again()
-        while self._position < status.st_size and self._delivered <= LARGEST:
+        while self._position < status.st_size and not self._is_too_large:
             if not self._read_on(offset):
                 break
-        if self._delivered > LARGEST:
+        if self._is_too_large:
             self._cut()
 
     def close(self, offset: int | None) -> None:
         """Deliver the rest. Its writers must have ended."""
-        if crc32(pread(self._descriptor, self._position, 0)) != self._checksum:
+        checksum = 0
+        for start in range(0, self._position, AT_ONCE):
+            checksum = crc32(pread(self._descriptor, min(AT_ONCE, self._position - start), start), checksum)
+        if checksum != self._checksum:
             self._begin_again()
         self.look(offset)
         self._deliver(Chunk(self._name, is_last=True))
         close(self._descriptor)
 
+    @property
+    def _is_too_large(self) -> bool:
+        return self._delivered - self._guidance > LARGEST or self._guidance > MOST_GUIDANCE
+
     def _read_on(self, offset: int) -> bool:
         data = pread(self._descriptor, AT_ONCE, self._position)
         self._position += len(data)
         self._delivered += len(data)
+        self._guidance += sum(map(len, _GUIDANCE.findall(data)))
         self._checksum = crc32(data, self._checksum)
         self._overlap = (self._overlap + data)[-OVERLAP:]
         self._deliver(Chunk(self._name, data, offset))
@@ -94,10 +106,13 @@ class GrowingFile:
     def _cut(self) -> None:
         """Empty the file, so that it does not fill the disk."""
         ftruncate(self._descriptor, 0)
-        self._forget(
-            f"wrote more than {LARGEST >> 20} MiB of assertions and events, and the rest was not read; write only the "
-            "first true and the first false result of each assertion, and fewer events"
-        )
+        if self._guidance > MOST_GUIDANCE:
+            much = f"{MOST_GUIDANCE >> 30} GiB of hints to a fuzzer"
+            advice = "in hot loops, use `always` in place of comparisons such as `always_some`"
+        else:
+            much = f"{LARGEST >> 20} MiB of assertions and events"
+            advice = "write only the first true and the first false result of each assertion, and fewer events"
+        self._forget(f"wrote more than {much}, and the rest was not read; {advice}")
 
     def _forget(self, problem: str) -> None:
         self._deliver(Chunk(self._name, is_last=True, problem=problem))

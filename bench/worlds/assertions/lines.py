@@ -5,6 +5,7 @@
 """
 
 import json
+import re
 from collections.abc import Iterator
 from typing import Any, Final, Literal
 
@@ -22,12 +23,18 @@ LONGEST_NAME, LONGEST_DETAILS = 300, 600
 """Characters that are kept of a message or a path, and of details."""
 
 _DECODER: Final = json.JSONDecoder(strict=False)  # the SDK for C++ does not escape control characters
+_TEXT_OR_NO_NUMBER: Final = re.compile(r'"(?:\\.|[^"\\])*"|-?nan\b|\binf\b')
+_IN_JSON: Final = {"nan": "NaN", "-nan": "NaN", "inf": "Infinity"}
 
 
 class Location(msgspec.Struct, frozen=True):
     file: str | None = None
     function: str | None = None
     begin_line: int | None = None
+
+
+_NOWHERE: Final = Location("file", "function", 0)
+"""The placeholders that the SDK for Java writes in a program that was built without its instrumentor."""
 
 
 class Evaluation(msgspec.Struct, frozen=True):
@@ -98,6 +105,8 @@ def entries_in(line: str) -> Iterator[Evaluation | Event]:
 
     The SDK for Rust writes the end of a line by itself, so two threads can put their objects on one line.
     """
+    if "nan" in line or "inf" in line:  # as the SDK for C++ writes such numbers
+        line = _TEXT_OR_NO_NUMBER.sub(lambda found: _IN_JSON.get(found[0], found[0]), line)
     while line := line.strip():
         try:
             entry, end = _DECODER.raw_decode(line)
@@ -133,9 +142,10 @@ def _evaluation(value: object) -> Evaluation:
     if isinstance(value, dict) and "display_type" in value and value.get("condition", "false") != "false":
         value = {**value, "condition": bool(value["condition"])}
     try:
-        return msgspec.convert(value, Evaluation)
+        evaluation = msgspec.convert(value, Evaluation)
     except msgspec.ValidationError as error:
         kinds = "; it is always, sometimes or reachability" if "$.assert_type" in str(error) else ""
         message = value.get("message") if isinstance(value, dict) else None
         which = f"in “{clipped(message, 60)}”, " if isinstance(message, str) else ""
         raise ValueError(f"{which}{error}{kinds}") from None
+    return msgspec.structs.replace(evaluation, location=None) if evaluation.location == _NOWHERE else evaluation

@@ -130,10 +130,34 @@ def test_a_line_that_a_kill_has_cut_is_no_error_and_does_not_reach_the_next_life
 
 
 @pytest.mark.parametrize("size", [0, 4096])
-def test_a_file_that_ends_where_a_buffer_does_gets_a_warning(server: Server, size: int) -> None:
+def test_a_file_that_ends_where_a_buffer_does_keeps_the_run_from_passing(server: Server, size: int) -> None:
     server.write((line(condition=True) * 100)[:size])
-    (warning,) = server.end().warnings
-    assert "flush after each line" in warning
+    assert "flush after each line" in doubt(server.end())
+
+
+def test_the_numbers_inf_and_nan_of_the_sdk_for_cpp_are_read(server: Server) -> None:
+    details = '{"a":inf,"b":[-inf,nan,-nan],"an \\" inf":"nan"}'
+    server.write(line(condition=False, details=0).replace("0", details))
+    record = server.end()
+    assert record.findings[0].sentence.endswith('{"a": Infinity, "b": [-Infinity, NaN, NaN], "an \\" inf": "nan"}')
+    assert record.objection is None
+
+
+def test_the_placeholders_of_the_sdk_for_java_are_no_place(server: Server) -> None:
+    server.write(line(condition=False, location={"file": "file", "function": "function", "begin_line": 0}))
+    assert server.end().findings[0].sentence == "the assertion is false"
+
+
+def test_hints_to_a_fuzzer_have_a_limit_of_their_own(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(files, "LARGEST", 1000)
+    monkeypatch.setattr(files, "MOST_GUIDANCE", 10_000)
+    hint = '{"antithesis_guidance": {"hit": true}}\n'
+    server.write(hint * 200 + line(condition=False))
+    record = server.end()
+    assert (len(record.findings), record.objection) == (1, None)
+    server.start()
+    server.write(hint * 300)
+    assert "hints to a fuzzer" in doubt(server.end())
 
 
 @pytest.mark.parametrize(
