@@ -96,6 +96,8 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
     while waiting:
         parent, origin, branch = waiting.popleft()
         for place, question in enumerate(parent.questions):
+            if question.only_excuses and parent.grade == "valid":
+                continue
             taken, *labels = question.choices
             others = {label: judged({**parent.answering(place), **question.choices[label]}) for label in labels}
             for label in [label for label in labels if place and not others[label].grade]:

@@ -19,6 +19,9 @@ KEYS: Final = ("key", "k", "id")
 VALUES: Final = ("value", "val", "v")
 """The names that a predicate may have for the key of a row, and for its value."""
 
+NULL: Final = "<NULL>"
+"""Stands for the null of SQL, because None means that there is no row. `value = '<NULL>'` stands for `is null`."""
+
 _COMPARISONS: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
     "<=": operator.le,
     ">=": operator.ge,
@@ -46,6 +49,8 @@ class Comparison(Struct, frozen=True):
 
     def holds(self, given: Any) -> bool | None:
         """Whether the comparison is true of a key or a value; None if databases would differ."""
+        if given == NULL or NULL in self.constants:
+            return given in self.constants if self.sign == "=" else given != NULL
         kinds = {_kind(given), *map(_kind, self.constants)}
         is_ordering = self.sign not in ("=", "<>", "!=")
         if len(kinds) > 1 or (is_ordering and kinds != {float}) or (self.modulus and type(given) is not int):
