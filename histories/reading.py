@@ -32,13 +32,15 @@ MEANINGS: Final = {
     "unchanged": "not modified",
     "value": "a value",
     "invoke": "an invocation",
+    "previous": "the text before the append",
     "decoded": "written values in another spelling",
 }
 """The meanings that a word can have. An answer may also stand for a value in JSON, such as `false` or `0`."""
 
 ECHO: Final = "<input>"
 ALL: Final = "<all>"
-"""Words that stand for an answer equal to the input, and for all answers."""
+OTHER: Final = "<other>"
+"""Words that stand for an answer equal to the input, for all answers, and for all errors that are not understood."""
 
 
 class Doubt(Struct, frozen=True):
@@ -56,6 +58,8 @@ class Question(Struct, frozen=True):
     subject: str
     choices: Mapping[str, Options]
     doubt: Doubt | None = None
+    only_excuses: bool = False
+    """Whether the other choices can only remove violations, so that a valid history stays valid."""
 
     def __str__(self) -> str:
         taken, *others = map(command_line, self.choices.values())

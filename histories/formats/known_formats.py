@@ -19,10 +19,11 @@ from ..labels import Labels
 from ..operation import is_of_lock
 from ..reading import Reading
 from ..value import to_value
+from .error_texts import is_silent_on_key
 from .notations.lines import Record, connect_errors
 from .rows import plain
-from .rows.numbering import recoded, split_warnings
-from .vocabulary import UNITS, operation
+from .rows.numbering import combinations, recoded, split_warnings
+from .vocabulary import READING, UNITS, operation
 
 if TYPE_CHECKING:
     from .rows.table import Table
@@ -63,6 +64,8 @@ def is_complete(history: History, data: bytes) -> bool:
     for kind, inputs in _inputs(columns, ("cas", "transfer")).items():
         if not all(_are_parts(each, kind) for each in inputs):
             return False
+    if reading.format in ("events", "elle") and _may_have_answers_in_errors(columns):
+        return False
     unused = [each for each in reading.fields["none"] if each not in _OF_CLIENTS or reading.format == "paired"]
     read_inputs = {} if reading.format == "jepsen" else _read_inputs(columns)
     if not unused and not read_inputs:
@@ -71,6 +74,14 @@ def is_complete(history: History, data: bytes) -> bool:
     from .inference.guesses import needs_inference
 
     return not needs_inference(Glance(data, reading.format, columns, unused, read_inputs), reading.records)
+
+
+def _may_have_answers_in_errors(columns: Columns) -> bool:
+    """Whether a read has an error that may say "not found". Then the inference asks about it."""
+    if columns.outcomes == {0}:
+        return False
+    errors = (error for f, error in combinations(columns, "f", "error") if error and operation(str(f)) in READING)
+    return not all(map(is_silent_on_key, errors))
 
 
 def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:

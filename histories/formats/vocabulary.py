@@ -6,6 +6,7 @@ from typing import Final
 from unicodedata import normalize
 
 from ..operation import ACQUIRES, RELEASES
+from .error_texts import is_missing
 
 
 def words(text: str) -> frozenset[str]:
@@ -71,6 +72,9 @@ TAKEN: Final = words(
 )
 """Answers to an acquire that did not get the lock."""
 
+UNSPECIFIC: Final = words("error err errored exception fail failed failure false no n")
+"""Words which say that something went wrong, and not what."""
+
 _WORDS: Final = {
     "ok": "ok okay success succeeded successful return returned returns ret response resp reply complete completed "
     "completion done end ended finish finished ack acked acknowledged committed commit applied stop stopped exit "
@@ -99,7 +103,7 @@ FAILURE: Final = (
 """The part of a sentence which reports that something went wrong."""
 
 UNMET: Final = (
-    r"(?i)^(?:HTTP\S* )?412\b|precondition.?failed|conditional.?check.?failed|condition.?not.?met"
+    r"(?i)^(?:HTTP\S* (?:Error )?)?412\b|precondition.?failed|conditional.?check.?failed|condition.?not.?met"
     r"|(?:^|version|tag|generation|revision).?mismatch|(?:already|key|node).?exists|(?:bad|wrong|stale).?version"
 )
 """The part of an answer which says that the condition of a write did not hold."""
@@ -188,7 +192,22 @@ def operation(f: str) -> str:
 
 @lru_cache(4096, typed=True)
 def known_meaning(value: object) -> str | None:
-    """The usual meaning of a word, a truth or an HTTP status (see `reading.MEANINGS`); None if it is not known."""
+    """The usual meaning of a word, a truth or an HTTP status (see `reading.MEANINGS`); None if it is not known.
+
+    Any other text that reports a failure, such as `StoreError`, leaves the outcome open.
+    """
+    found = _listed_meaning(value)
+    if found or not isinstance(value, str):
+        return found
+    return "info" if re.search(FAILURE, f"{value}, {' '.join(parts_of(value))}") else None
+
+
+def is_known_word(value: object) -> bool:
+    """Whether this is a listed word for an outcome, such as `rejected` or `ErrMaybe`. "Not found" is an answer."""
+    return _listed_meaning(value) not in (None, "absent")
+
+
+def _listed_meaning(value: object) -> str | None:
     if value is None or value in ("", "-"):
         return "null"
     if isinstance(value, bool):
@@ -202,13 +221,16 @@ def known_meaning(value: object) -> str | None:
         return known_meaning(int(status[1]))
     if re.search(r"(?i)[:(].*(?:timed?[ _-]?out|deadline)", value):  # as in `failed: timeout`
         return "info"
+    if is_missing(value):
+        return "absent"
     if re.search(r"(?i)\b(?:rejected|not applied|rolled back|(?:transaction|txn) aborted)$", value):
         return "fail"
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
+    head = None if head and stems(head[1])[0] in UNSPECIFIC else head  # in `failed: why`, all depends on why
     name, *shorter = stems(value)
     shorter = [each for each in shorter if each not in ("no", "n")]  # `no value` is no refusal
     found = filter(None, map(_MEANINGS.get, (name, *shorter, *(stems(head[1]) if head else ()))))
-    return next(found, "info" if re.search(FAILURE, f"{value}, {' '.join(parts_of(value))}") else None)
+    return next(found, None)
 
 
 @lru_cache(4096)

@@ -30,7 +30,7 @@ def java(done: Done) -> object:
 def csharp(done: Done) -> object:
     at, who, f, given, found, ok = done
     row = {"WorkerId": who, "Action": f.title(), "Key": "x", "Value": given or found, "Succeeded": ok}
-    return row | {"StartedUtc": f"2024-05-01T12:00:0{at}Z", "ElapsedMs": 5.0}
+    return row | {"StartedUtc": f"2024-05-01T12:0{at}:00Z", "ElapsedMs": 5.0}
 
 
 def python(done: Done) -> object:

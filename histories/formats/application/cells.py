@@ -7,10 +7,12 @@ from itertools import chain
 from typing import Any, Final
 
 from ...reading import Reading, word
+from ..error_texts import is_missing, is_silent_on_key, text_of_error
 from ..rows.table import Table, picked
 from ..vocabulary import COMPARING, CONDITIONAL, FAILURE, OPERATIONS, READING, is_blank
 from .conditions import PUTS, is_set, tag_of
-from .layout import functions_of, layout_of
+from .layout import functions_of
+from .rounding import widened_layout
 
 PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
 """Operations with several inputs, and the meaning of each."""
@@ -23,7 +25,7 @@ class Cells:
     """The values with each meaning, one for each operation."""
 
     def __init__(self, reading: Reading, table: Table) -> None:
-        self.reading, self.table, self.layout = reading, table, layout_of(reading, table)
+        self.reading, self.table, self.layout = reading, table, widened_layout(reading, table)
         self.f: list[str] = picked(functions_of(reading, table), self.layout.asked)
         self.kinds = [reading.names.get(f, f) for f in self.f]
         self._used = {*chain.from_iterable(reading.fields.values())}
@@ -113,12 +115,33 @@ class Cells:
         raw = picked(self.table.raw.get(next(iter(self.fields("error")), ""), self.table.lines), self.layout.answered)
         return ["error" if v == {} else error or None for error, v in zip(self.answered("error"), raw, strict=True)]
 
+    def error_words(self) -> list[Any]:
+        """The error of each operation as a text or a code. Of several fields, the first that is understood counts."""
+        columns = [self._error_words(field) for field in self.fields("error")]
+        if len(columns) == 1:
+            return columns[0]
+
+        @cache
+        def telling(*errors: Any) -> Any:
+            given = [each for each in errors if not is_blank(each)]
+            return next((each for each in given if is_missing(each) or is_silent_on_key(each)), (*given, errors[0])[0])
+
+        return [*map(telling, *columns)]
+
+    def _error_words(self, field: str) -> list[Any]:
+        values = self._picked([field], self.layout.answered)
+        raws = picked(self.table.raw.get(field) or self.table.column(field), self.layout.answered)
+        return [
+            value or None if type(value) in (str, int) else text_of_error(raw) if value or raw == {} else None
+            for value, raw in zip(values, raws, strict=True)
+        ]
+
     def endings(self) -> Iterator[tuple[str, list[Any]]]:
         """Each column that says how operations ended, with its meaning. Types in Jepsen's words need no errors."""
         types = self.answered("type") if self.reading.invocations else []
         are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
         if are_final and self.fields("error") and (words := self.reading.outcomes):  # unless the user names an error
-            rows = zip(self.f, types, self.errors(), strict=True)
+            rows = zip(self.f, types, self.error_words(), strict=True)
             types = [
                 e if e not in (None, "ok", "fail", "info") and word(e) in words.get(f, ()) else t for f, t, e in rows
             ]
@@ -126,7 +149,7 @@ class Cells:
             yield "type", types
         yield from (("outcome", each) for each in self._outcome_columns())
         if self.fields("error") and not are_final:
-            yield "error", [each if type(each) in (str, int) else each and "error" for each in self.errors()]
+            yield "error", self.error_words()
         for field in self.fields("remark"):
             yield "remark", [*map(failure_in, picked(self.table.column(field), self.layout.answered))]
 

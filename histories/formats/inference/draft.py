@@ -1,7 +1,6 @@
 """A reading while it is inferred: the user's options, the decisions so far, and the open questions."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import chain
 
 from ...reading import ALL, ECHO, MEANINGS, Doubt, Options, Question, Reading, word
 from ..vocabulary import READING, VAGUE, WRITING, known_meaning, operation
@@ -69,7 +68,7 @@ class Draft:
 
     def free(self, fields: Iterable[str]) -> list[str]:
         """Those of the fields that have no meaning yet."""
-        taken = {*chain.from_iterable(self.fields.values())}
+        taken = {field for meaning, names in self.fields.items() if meaning != "rounded" for field in names}
         return [field for field in fields if field not in taken and f"{field}.0" not in taken]
 
     def give(self, meaning: str, *fields: str) -> None:

@@ -24,10 +24,11 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> Reading:
     from .fields import infer_fields
     from .layout import infer_layout
     from .outcomes import infer_outcomes
+    from .rounding import infer_rounding
     from .spellings import infer_spellings
 
     draft = Draft(options, Reading(records=len(records.lines)))
-    for step in (infer_layout, infer_fields, infer_spellings, infer_outcomes):
+    for step in (infer_layout, infer_fields, infer_spellings, infer_rounding, infer_outcomes):
         step(draft, records)
     draft.is_jepsen = records.format == "jepsen" and draft.invocations == ("invoke",)
     infer_answers(draft, operations_of(draft.reading(), records))

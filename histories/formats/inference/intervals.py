@@ -8,13 +8,15 @@ from itertools import pairwise, product
 from typing import Any, Final, NamedTuple
 
 from splitbrain.errors import HistoryError
+from splitbrain.support.units import MILLISECOND
 
 from ...reading import field_option
 from ..field_names import CIRCUMSTANCES, HARMLESS, OFFICIAL, named, stem, suggested
-from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, span, unit_of
+from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, resolution, span, unit_of
 from ..rows.table import Table, picked
 from ..vocabulary import UNITS, known_meaning, normal, parts_of
 from .draft import Draft
+from .rounding import MEASURED
 from .rules import Choices, first
 
 
@@ -64,7 +66,7 @@ class Intervals:
         ((clock, stamp), (_, took)), timed = fields.items(), self._timed(fields.values(), rows, clients)
         unit = normal(stamp)[1] or unit_of([each[1] for each in timed])
         units = {clock: unit, "duration": normal(took)[1] or unit} | self.draft.units
-        return not timed or _load(timed, units, clock, tolerance=0) is not None
+        return not timed or _load(timed, units, clock, tolerance=0, slack=_slack(timed, units, clock)) is not None
 
     def units(self, rows: Sequence[int], clients: Sequence[Any]) -> None:
         """Find the units of the times. Where a duration is added to a time, the verdict depends on them."""
@@ -287,10 +289,27 @@ def _measure(calls: Sequence[Any], ends: Sequence[Any], durations: Sequence[Any]
     return bool(ratios) and 0 < ratios[-1 - len(ratios) // 10] < 1.5 * ratios[len(ratios) // 10]
 
 
-def _load(timed: Sequence[Any], units: dict[str, str], clock: str, tolerance: float = 1 / 2) -> float | None:
-    """How many operations are open on average with these units; None if clients cannot have worked like this."""
+def _slack(timed: Sequence[Any], units: dict[str, str], clock: str) -> int:
+    """The resolutions of measured times and their durations together; 0 for times that somebody may have typed."""
+    _, times, durations = zip(*timed, strict=True)
+    if len(timed) < MEASURED and not is_since_1970(times[0], units[clock]):
+        return 0
     try:
-        durations = [span(took, UNITS[units["duration"]]) for _, _, took in timed]
+        both = (times, units[clock]), (durations, units["duration"])
+        return sum(resolution(values, UNITS[unit], MILLISECOND) for values, unit in both)
+    except HistoryError:
+        return 0
+
+
+def _load(
+    timed: Sequence[Any], units: dict[str, str], clock: str, tolerance: float = 1 / 2, slack: int = 0
+) -> float | None:
+    """How many operations are open on average with these units; None if clients cannot have worked like this.
+
+    Each operation may have been shorter by `slack` nanoseconds.
+    """
+    try:
+        durations = [max(span(took, UNITS[units["duration"]]) - slack, 0) for _, _, took in timed]
         moments = [nanoseconds(time, UNITS[units[clock]]) for _, time, _ in timed]
     except HistoryError:
         return None

@@ -8,7 +8,8 @@ from operator import countOf
 from typing import Any, Final
 
 from ...reading import ALL
-from ..vocabulary import CHANGING, COUNTING, FAILURE, READING, is_blank, stems
+from ..vocabulary import CHANGING, COUNTING, FAILURE, READING, UNSPECIFIC, is_blank, parts_of, stems
+from .errors import answers_in
 from .rules import Meanings, first
 from .signs import is_negative, types
 from .survey import Answer, Survey
@@ -145,7 +146,11 @@ def _word_for_failure(answer: _ReadAnswer) -> Meanings:
     meaning = answer.known if answer.takes else "info"  # a refused dequeue has taken nothing
     is_error = " " not in value or re.search(FAILURE, value.split()[0]) or re.match(FAILURE, value)
     is_sure = is_error and not answer.looks_written and not answer.survey.has_outcomes
-    return [meaning] if is_sure else [meaning, "value"]
+    is_plain = (
+        answer.known == "fail" or not re.search(FAILURE, " ".join(parts_of(value))) or stems(value)[0] in UNSPECIFIC
+    )
+    may_be_answer = not is_plain and "absent" in answers_in(value, answer.kind) and answer.nothing != meaning
+    return [meaning, *[answer.nothing] * may_be_answer, *["value"] * (not is_sure)]
 
 
 def _spelled_value(answer: _ReadAnswer) -> Meanings:

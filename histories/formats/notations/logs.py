@@ -41,7 +41,8 @@ _LIST: Final = re.compile(r"\[\s*[\w.:&]*\s*$")
 """How a list of records opens. The words before it are about the list, and not about its first record."""
 
 _PAIR: Final = re.compile(
-    r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\[[^\]]*\]+|\([^)]*\)|\{[^}]*\}|<[^<>]*>"""
+    r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'"""
+    r"""|\[(?:[^\[\]]|\[[^\[\]]*\])*+\]+|\[[^\]]*\]+|\([^)]*\)|\{[^}]*\}|<[^<>]*>"""
     r"""|(?:\w+(?:\(\S*\)|\[\S*\])|[^\s,;)\]}]|;(?![\w.-]+=))*)"""
 )
 _from_json: Final = json.JSONDecoder().raw_decode

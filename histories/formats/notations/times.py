@@ -5,7 +5,7 @@ from collections.abc import Collection
 from datetime import datetime
 from decimal import Decimal
 from itertools import pairwise
-from math import inf, isfinite
+from math import gcd, inf, isfinite, ulp
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
@@ -119,6 +119,33 @@ def span(duration: Any, unit: int) -> int:
     if not (parts := _SPAN.fullmatch(text)):
         return nanoseconds(duration, unit)
     return sum(round(Decimal(number) * _LONG[name]) for number, name in re.findall(r"([\d.]+)(\D+)", parts[1].lower()))
+
+
+def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
+    """The nanoseconds that the last digit of these times or durations stands for.
+
+    Zeros with which all of them end are no digits, up to a resolution of `zeros` nanoseconds.
+    """
+    written = min((_last_digit(_number(time), unit) for time in times), default=1)
+    common = gcd(*((span(time, unit) + written // 2) // written for time in times))
+    found = written
+    while 10 * found <= (zeros if common else min(zeros, unit)) and common % (10 * found // written) == 0:
+        found *= 10
+    return found
+
+
+def _last_digit(time: Any, unit: int) -> int:
+    if type(time) is float:
+        short = f"{time:.15g}"  # without the noise of arithmetic, as in 0.30000000000000004
+        if abs(float(short) - time) > ulp(time):
+            return max(round(2 * ulp(time) * unit), 1)
+        return max(unit // 10 ** max(-int(Decimal(short).as_tuple().exponent), 1), 1)
+    if not isinstance(time, str):
+        return unit
+    if parts := _DATE.fullmatch(time.strip().upper()):
+        return SECOND // 10 ** len(parts[5] or "") if parts[4] else 60 * SECOND
+    *_, (fraction, name) = re.findall(r"\d(?:\.(\d+))?([^\d.]+)", time.strip().lower()) or [("", "ns")]
+    return max(_LONG.get(name, 1) // 10 ** len(fraction), 1)
 
 
 def _of_date(text: str) -> int:

@@ -1,0 +1,89 @@
+"""What the errors of clients say: that the item is missing, that no answer came, or nothing that is known."""
+
+import re
+from collections.abc import Iterator
+from functools import lru_cache
+from typing import Any, Final
+
+_ITEM: Final = "key|object|item|file|blob|entry|document|doc|record|value|element|entity"
+_MISSING: Final = (
+    rf"\bno such (?:{_ITEM})\b|\b(?:{_ITEM})(?: was| is)? (?:not found|does ?n[o ]t exist)|\bcache miss\b|\benoent\b"
+    r"|^(?:err |error )?(?:not found|does not exist|no node|key(?= error))(?: error| exception)?$|^redis nil$"
+)
+_CONTAINER: Final = r"\bno such (?:bucket|table|host)|\b(?:bucket|table|host|route|database|container) (?:not|does)"
+"""A request for a missing bucket is answered 404 too, and tells nothing about the key."""
+
+_LOST: Final = (
+    r"time(?:d )? ?out|deadline|\b(?:dis|re)?connect(?!ion pool)|\beconn|\bepipe\b|\betimedout\b|broken pipe|\beof\b"
+    r"|reset by peer|unavailable|unreachable|no route to|socket|network|cancell?ed|interrupted|gave up|incomplete read"
+    r"|no (?:answer|reply|response)|outcome unknown|unknown outcome|indeterminate|ambiguous|\bcrash|^read error(?: |$)"
+    r"|internal (?:server )?error|bad gateway|bad status line"
+)
+_NOT_SERVED: Final = (
+    r"leader|quorum|primary|cluster ?down|overload|throttl|slow down|too many|rate limit|\bbusy|\bloading|try ?again"
+    r"|denied|forbidden|unauthori|deadlock|serializ|conflict|\bis locked"
+)
+_STATUS: Final = (
+    r"(?i)(?:^|\b(?:http\S*|status|code|\w*(?:error|exception)|occurred)\W{1,4})([45]\d\d)(?![\w.])"
+    r"(?! ?(?:ms|bytes|s)\b)"
+)
+_ADDRESS: Final = r"\w+://\S+|(?<!\w)/\S+"
+_LONGEST: Final = 1000
+
+
+def text_of_error(error: Any) -> str:
+    """The text of an error that is an object or a list: its values, as in `NoSuchKey: The key does not exist`."""
+    return (": ".join(_texts(error)) if isinstance(error, dict | list | tuple) else "") or "error"
+
+
+def is_missing(error: object) -> bool:
+    """Whether the error surely says that the key has no value, as `HTTP Error 404` and `FileNotFoundError` do."""
+    return _sense(error) == {"missing"}
+
+
+def is_lost(error: object) -> bool:
+    """Whether the error surely leaves the outcome open: a timeout, a lost connection, or a server that broke down."""
+    return "lost" in _sense(error) and "missing" not in _sense(error)
+
+
+def is_silent_on_key(error: object) -> bool:
+    """Whether the error surely tells nothing about the key, because the answer was lost or the request turned away."""
+    return bool(_sense(error)) and "missing" not in _sense(error)
+
+
+@lru_cache(4096, typed=True)
+def _sense(error: object) -> frozenset[str]:
+    """All that the error seems to say. Addresses and quoted names do not count, since a key may be called `timeout`."""
+    text = re.sub(_ADDRESS, " ", str(error)[:_LONGEST]) if type(error) in (str, int) else ""
+    status = int(found[1]) if (found := re.search(_STATUS, text)) else 0
+    text = re.sub(r"""(?<!\w)(['"])[\w.:-]*\1""", " ", text) if re.search(r"""^[^'"{(\[]""", text) else text
+    parts = [_words(part) for part in re.split(r"[:;(){}\[\],]|\.(?=[A-Z])", text)]
+
+    def says(form: str) -> bool:
+        return any(re.search(form, part) for part in parts)
+
+    signs = {
+        "missing": (status in (404, 410) or says(_MISSING)),
+        "lost": status >= 500 or status == 408 or says(_LOST),
+        "not served": status not in (0, 400, 404, 410) or says(_NOT_SERVED) or says(_CONTAINER),
+    }
+    return frozenset(sense for sense, is_there in signs.items() if is_there)
+
+
+def _words(text: str) -> str:
+    """`file not found error` for `FileNotFoundError`."""
+    return " ".join(re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+", text)).lower()
+
+
+def _texts(error: Any) -> Iterator[str]:
+    if isinstance(error, dict):
+        for name, value in error.items():
+            if type(value) is int or value is True:  # these mean nothing without their names
+                yield str(name) if value is True else f"{name} {value}"
+            else:
+                yield from _texts(value)
+    elif isinstance(error, list | tuple):
+        for each in error:
+            yield from _texts(each)
+    elif error not in (None, "", False):
+        yield str(error).removeprefix(":")

@@ -1,0 +1,36 @@
+"""Infers whether times are rounded. A recorder rounds what it measures, but a history that somebody typed is exact."""
+
+from itertools import groupby
+from typing import Any, Final
+
+from ...reading import field_option
+from ..application.layout import Layout, layout_of
+from ..application.rounding import TIMES, clients_of, rounding_of, widened
+from ..rows.moments import in_time_order
+from ..rows.table import Table
+from .draft import Draft
+
+MEASURED: Final = 50
+"""So many operations whose times have a unit were measured, and not typed."""
+
+
+def infer_rounding(draft: Draft, table: Table) -> None:
+    """Give the meaning `rounded`, with a question if the times may be exact. The clients must be known."""
+    reading = draft.reading()
+    rounding = None if draft.is_given("rounded") else rounding_of(reading, table, draft.having(*TIMES))
+    if rounding is None:
+        return
+    layout, clients = layout_of(reading, table), clients_of(reading, table)
+    if _order(clients, layout) == _order(clients, widened(layout, clients, rounding)):
+        return
+    is_measured = len(clients) >= MEASURED and rounding.slack > 1
+    draft.give("rounded", *rounding.fields)
+    if not rounding.is_evident and not is_measured:
+        choices = {"rounded": field_option("rounded", *rounding.fields), "exact": field_option("rounded")}
+        draft.ask("whether the times are rounded", choices)
+
+
+def _order(clients: list[Any], layout: Layout) -> list[list[int]]:
+    """The events in groups of calls and groups of returns. The order inside a group means nothing."""
+    events, _ = in_time_order(clients, layout.invoked, layout.completed)
+    return [sorted(group) for _, group in groupby(events, key=lambda event: event < 0)]
