@@ -10,15 +10,35 @@ jobs:
       fail-fast: false
       matrix:
         python: ["3.11", "3.12", "3.13", "3.14"]
-        step: [test, slow_bench, slow_others]
+        step: [test, slow, real_time]
         include:
           - {python: "3.11", step: lint}
           - {python: "3.11", step: docs}
           - {python: "3.11", step: servers}
           - {python: "3.11", step: containers}
-          - {python: "3.11", step: lowest}
+          - {python: "3.11", step: glibc}
           - {python: "3.11", step: packages}
           - {python: "3.14", step: packages}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: ${{ matrix.python }}
+      - uses: mamba-org/setup-micromamba@v2
+        if: contains(fromJSON('["servers", "containers", "glibc"]'), matrix.step)
+      - name: Let ordinary users make namespaces, as Debian does
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: bash .ci/run ${{ matrix.step }}
+  long:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11"]
+        step: [sweeps, servers, containers, url, lowest]
+        include:
+          - {python: "3.14", step: url}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
@@ -28,7 +48,7 @@ jobs:
         if: contains(fromJSON('["servers", "containers", "lowest"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: bash .ci/run ${{ matrix.step }}
+      - run: bash .ci/long ${{ matrix.step }}
   services:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
