@@ -110,6 +110,7 @@ class TracerFiles:
     def packed(self, machines: Sequence[str], origin: int) -> bytes:
         """The file that a run keeps."""
         paths = {_source_of(path) for path in os.fsdecode(self.paths).split("\0") if not path.startswith(_SIMULATED)}
+        paths = {path for path in paths if not path.endswith("/pyvenv.cfg")}  # it has its own path in it
         files = {path: digest for path in sorted(paths) if path.isprintable() and (digest := _hash(path))}
         head = msgspec.json.encode(Head(machines=machines, origin=origin, files=files))
         return gzip.compress(head + b"\n" + self.entries, compresslevel=1, mtime=0)
