@@ -14,6 +14,7 @@ from splitbrain.histories.event import Event
 from splitbrain.histories.formats import jsonl
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import Journal
+from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.cause import cause
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import RunRecord
@@ -22,9 +23,9 @@ from splitbrain.support.interrupts import PRESSES
 
 from .directories.directory import HISTORY, REPORT, RESULTS, Recorded, Results, RunDirectory
 from .directories.names import COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
-from .driving.driver import Played
 from .driving.replay_command import replay_command
 from .exits import of_grade
+from .judging.played import Played
 from .judging.stages import Verdicts
 
 FORMAT: Final = 2
@@ -38,12 +39,12 @@ def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict])
 
 
 def write_finished(
-    wanted: Path, recorded: Recorded, record: RunRecord, history: History, verdicts: Sequence[Verdict]
+    wanted: Path, recorded: Recorded, plan: Plan, record: RunRecord, history: History, verdicts: Sequence[Verdict]
 ) -> Path:
     """Write the history, the results and the report of a run that is over. Returns its directory."""
     from splitbrain.reports.page import render  # Most runs do without Jinja.
 
-    place = RunDirectory(wanted, recorded)
+    place = RunDirectory(wanted, recorded, plan)
     place.journal.close()
     place.write_bytes(HISTORY, [jsonl.write(history)])
     place.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
@@ -57,14 +58,15 @@ class Keeper:
     To be used in a `with` statement. `unwritten` says which files could not be written, and why.
     """
 
-    def __init__(self, wanted: Path | None, recorded: Callable[[], Recorded], *, late: bool) -> None:
+    def __init__(self, wanted: Path | None, recorded: Callable[[], Recorded], plan: Plan, *, late: bool) -> None:
         self.unwritten: tuple[str, ...] = ()
         self.interrupted = False
         self._wanted = wanted
         self._recorded = recorded
+        self._plan = plan
         self._late = late
         self._unrecorded = ""
-        self._place = None if wanted is None or late else RunDirectory(wanted, recorded())
+        self._place = None if wanted is None or late else RunDirectory(wanted, recorded(), plan)
 
     def __enter__(self) -> "Keeper":
         return self
@@ -124,7 +126,7 @@ class Keeper:
         if self._late and self._wanted is not None and self._place is None and of_grade(record.grade):
             self._late = False
             try:
-                self._place = RunDirectory(self._wanted, self._recorded())
+                self._place = RunDirectory(self._wanted, self._recorded(), self._plan)
             except RunDirectoryError as error:
                 self.unwritten += (str(error),)
             for event in events:

@@ -72,7 +72,7 @@ def found_by(row: Row) -> tuple[str, ...]:
 
 def needed(pool: Executor, test: Test) -> tuple[str, ...]:
     """The families of faults without which the same run finds nothing."""
-    faults = plan_of(test)
+    faults = plan_of(test).faults
     families = sorted({fault.family for fault in faults})
     rows: list[Row] = []
     jobs = (Job(number=place, test=without(test, family, faults)) for place, family in enumerate(families))

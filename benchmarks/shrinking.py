@@ -20,7 +20,6 @@ from itertools import count, islice
 from statistics import median
 
 from splitbrain import Test, run
-from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.search import shrink
@@ -76,7 +75,7 @@ def row(name: str, test: Test) -> Row | None:
     ran = time.process_time()
     if not before.found_by:
         return None
-    after = shrink(before, plan_of(test), cause).result
+    after = shrink(before, cause).result
     searched = time.process_time()
     small = after or before
     return Row(

@@ -9,6 +9,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.units import Duration, length_of
 
 from .family import FAMILIES, Family
+from .selectors import reference_in
 
 Moment = Literal[
     "invoke", "complete", "role", "before_send", "after_send", "deliver", "sync_start", "sync_done", "start", "stop",
@@ -139,6 +140,23 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         """When it is injected, or its trigger begins to count (nanoseconds)."""
         return self.at.after if isinstance(self.at, Trigger) else self.at
 
+    # The field `delay` is part of the format of plans. These are its meanings where it does not delay traffic.
+
+    @property
+    def largest_jump(self) -> int:
+        """For `clock.jump`."""
+        return self.delay
+
+    @property
+    def client_timeout(self) -> int:
+        """For `clients.timeout`."""
+        return self.delay
+
+    @property
+    def disk_stall(self) -> int:
+        """For `power`."""
+        return self.delay
+
     @property
     def after_heal(self) -> bool:
         """Whether it stops servers after the heal."""
@@ -168,10 +186,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     def refers_to(self) -> set[int]:
         """The units that this fault follows or ends with, or by whose targets it chooses its own."""
         triggers = [moment for moment in (self.at, self.until) if isinstance(moment, Trigger)]
-        selectors = (selector.partition(":") for selector in (*self.ends, *(trigger.node for trigger in triggers)))
-        return {trigger.follows for trigger in triggers if trigger.follows is not None} | {
-            int(number) for kind, _, number in selectors if kind in ("unit", "others", "rest")
-        }
+        selectors = (*self.ends, *(trigger.node for trigger in triggers))
+        units = (*(trigger.follows for trigger in triggers), *(reference_in(each).unit for each in selectors))
+        return {unit for unit in units if unit is not None}
 
 
 def _convert(part: Fault | Trigger, names: tuple[str, ...]) -> None:

@@ -15,6 +15,7 @@ from .fault import OF_OUTAGE, TIMES, TRIGGER_TIMES, Fault, Trigger
 from .partitions import SHAPES
 from .resolve import BY_SUCCESSION, DIRECTIONS, MESSAGES
 from .selection import NONE, PATTERNS, SWARM
+from .selectors import REFERRING, reference_in
 
 SELECTORS = ("one", "minority", "majority", "primaries", "all", "group", "trigger", *BY_SUCCESSION)
 RATED: Sequence[Family] = (
@@ -43,8 +44,6 @@ AMOUNTS: Mapping[str, Sequence[Family]] = {
 }
 """Which families may have which amounts."""
 ON_LINKS = ("messages.", "packets.", "links.", "old-messages")
-REFERRING = ("role", "unit", "others", "rest")
-"""Selectors that go on with a colon and the name of a role or the number of a unit."""
 
 
 def is_plan(faults: str) -> bool:
@@ -79,11 +78,18 @@ def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fau
     return faults
 
 
-def require_sense(faults: Sequence[Fault], nodes: Collection[str] | None, where: str) -> None:
-    """Raises UsageError that says which fault is wrong and why, if one is, beginning with `where` they are from."""
+def require_sense(
+    faults: Sequence[Fault], nodes: Collection[str] | None, where: str, only: Collection[int] | None = None
+) -> None:
+    """Raises UsageError that says which fault is wrong and why, if one is, beginning with `where` they are from.
+
+    With `only`, the faults with other numbers are not checked.
+    """
     units = {fault.unit for fault in faults}
     plain = {fault.unit for fault in faults if not fault.outage}
     for position, fault in enumerate(faults):
+        if only is not None and fault.unit not in only:
+            continue
         _require_family(where, position, fault.family)
         try:
             msgspec.convert(msgspec.to_builtins(fault), Fault)
@@ -177,10 +183,10 @@ def _moment(trigger: Trigger, nodes: Collection[str] | None, units: Collection[i
 
 def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selectors: Collection[str]) -> Iterator[str]:
     """What is wrong with names of nodes, or with a selector that refers to something."""
-    kind, _, name = on.partition(":")
-    if kind in REFERRING and name:
-        if kind != "role" and not (name.isdecimal() and int(name) in units):
-            yield f"{on!r}: there is no unit {name}"
+    reference = reference_in(on)
+    if reference.kind:
+        if reference.kind != "role" and reference.unit not in units:
+            yield f"{on!r}: there is no unit {reference.name}"
         return
     unknown = [each.strip() for each in on.split(",") if nodes is not None and each.strip() not in nodes]
     if unknown:

@@ -18,6 +18,7 @@ from .family import CLOCKS, FAMILIES, LOSSY, PROCESSES, STOPS, Family
 from .fault import ANY_CLASS, Fault, Unit
 from .partitions import SHAPES, Nodes
 from .selection import away, limit, tolerates
+from .selectors import reference_in
 
 PER_BILLION = 1_000_000_000
 BY_SUCCESSION = ("leader", "ex-leader", "followers", "follower")
@@ -121,7 +122,7 @@ def _disturb_clocks(fault: Fault, cluster: Cluster, model: FaultModel | None, ra
     wrong = cluster.drifting if drift else cluster.jumped
 
     def bound(name: str) -> float:
-        asked = fault.rate * PER_BILLION if drift else fault.delay
+        asked = fault.rate * PER_BILLION if drift else fault.largest_jump
         if model is None:
             return asked
         tolerance = model.tolerance(cluster.groups[name])
@@ -220,17 +221,17 @@ def _select(on: str, candidates: Sequence[str], cluster: Cluster, random: Random
         return random.sample(candidates, min(size[on], len(candidates)))
     if on == "trigger":
         return [each for each in candidates if each == cluster.trigger] or _select("one", candidates, cluster, random)
-    kind, _, name = on.partition(":")
+    reference = reference_in(on)
     if on == "primaries":
         found = [each for each in candidates if cluster.roles.get(each) in PRIMARY_ROLES]
-    elif kind == "role":
-        found = [each for each in candidates if cluster.roles.get(each) == name]
-    elif kind in ("unit", "others"):
-        hit = cluster.hit.get(int(name), ())
-        found = [each for each in candidates if (each in hit) == (kind == "unit")]
-    elif kind == "rest":
-        found = [each for each in candidates if each in cluster.hit.get(int(name), ())]
-        return sorted(random.sample(found, len(found)), key=lambda each: cluster.roles.get(each) in PRIMARY_ROLES)[1:]
+    elif reference.kind == "role":
+        found = [each for each in candidates if cluster.roles.get(each) == reference.name]
+    elif reference.unit is not None:
+        hit = cluster.hit.get(reference.unit, ())
+        found = [each for each in candidates if (each in hit) != (reference.kind == "others")]
+        if reference.kind == "rest":
+            shuffled = random.sample(found, len(found))
+            return sorted(shuffled, key=lambda each: cluster.roles.get(each) in PRIMARY_ROLES)[1:]
     elif on in BY_SUCCESSION and on not in cluster.groups:
         found = [each for each in candidates if each in _by_succession(on, cluster)]
         found = random.sample(found, 1) if found and on == "follower" else found

@@ -27,6 +27,7 @@ from .draws import log_uniform, weighted
 from .family import Family
 from .fault import Fault, Moment, Trigger
 from .outages import Target
+from .plan import Traffic
 from .schedule import clock_step
 from .selection import limit
 
@@ -58,7 +59,7 @@ LATE: Final = (0.7, 0.9)
 """When a server restarts whose timers have run out, as parts of the outage."""
 
 DENSE: Final = SECOND
-"""Clients send requests at full pace during an outage that is no longer than this."""
+"""The longest outage in which clients send requests at full pace."""
 STORM: Final = (DENSE / 2, DENSE)
 AFTER_HANDLER: Final = (10 * MILLISECOND, 80 * MILLISECOND)
 """Time to answer the write that a rare handler belongs to, but not to overwrite it."""
@@ -70,10 +71,12 @@ FLOOD, LOSS, LAST_RESTART = 2 / 5, 1 / 3, 1 / 3
 """The shares of runs that begin with a flood, that end with a loss, and that restart all servers after the heal."""
 
 
-def scenarios(names: Collection[str], target: Target, count: int, first: int, random: Random) -> tuple[Fault, ...]:
-    """The faults of `count` scenarios, numbered from `first`. They are of the families in `names`.
+def scenarios(
+    names: Collection[str], target: Target, count: int, first: int, random: Random
+) -> tuple[tuple[Fault, ...], tuple[tuple[int, Traffic], ...]]:
+    """The faults of `count` scenarios, numbered from `first`, and the traffic during each of their outages.
 
-    `partition` must be one of these.
+    The faults are of the families in `names`, and `partition` must be one of these.
     """
     plan = _Plan(names, target, first, random)
     first_ones: list[_Scenario] = []
@@ -88,7 +91,7 @@ def scenarios(names: Collection[str], target: Target, count: int, first: int, ra
         scenario(plan)
     if "kill" in names and plan.chance(LAST_RESTART):
         plan.kill("all", Trigger(moment="served"))
-    return tuple(plan.faults)
+    return tuple(plan.faults), tuple(plan.traffic.items())
 
 
 class _Plan:
@@ -96,6 +99,7 @@ class _Plan:
 
     def __init__(self, names: Collection[str], target: Target, first: int, random: Random) -> None:
         self.faults: list[Fault] = []
+        self.traffic: dict[int, Traffic] = {}
         self.names = names
         self.target = target
         self.random = random
@@ -123,11 +127,20 @@ class _Plan:
         self.faults.append(Fault(unit=self.next_unit, **fields))
         return self.faults[-1]
 
-    def outage(self, ways: Mapping[Way, int], on: str, lasts: int, after: Fault | None = None, **fields: Any) -> Fault:
+    def outage(
+        self,
+        ways: Mapping[Way, int],
+        on: str,
+        lasts: int,
+        after: Fault | None = None,
+        traffic: Traffic = "write",
+        **fields: Any,
+    ) -> Fault:
         """An outage in one of these ways. It begins when clients are served, or else at the end of `after`."""
         allowed = {way: weight for way, weight in ways.items() if way[0] in self.names}
         family, shape = weighted(allowed, self.random)
         at = MILLISECOND if after is None else _at("return", after)
+        self.traffic[self.next_unit] = traffic if after is None else "rest"  # A write would replace the last outage's.
         return self.add(family=family, shape=shape, on=on, at=at, lasts=lasts, outage=True, **fields)
 
     def kill(self, on: str, at: Trigger, family: Family = "kill") -> Fault:
@@ -202,7 +215,7 @@ def _interruption(plan: _Plan) -> None:
     """A repair or an election is cut short, and its reason vanishes in the same moment. Somebody has to finish it."""
     ways = NOTICED_AT_ONCE if plan.most_down > 1 else ISOLATED
     until = Trigger(moment="start", follows=plan.next_unit + 1)
-    outage = plan.outage(ways, "leader", plan.length(TIMERS), until=until)
+    outage = plan.outage(ways, "leader", plan.length(TIMERS), traffic="rest", until=until)  # A write would cause syncs.
     at = Trigger(moment="sync_start", n=plan.random.randint(*IN_REACTION), follows=outage.unit)
     plan.kill("trigger", at, plan.worst_kill)
 
@@ -214,7 +227,7 @@ def _no_quorum(plan: _Plan) -> None:
 
 def _storm(plan: _Plan) -> None:
     """Quick restarts in the middle of requests. Often one server is hit each time, so that it must recover twice."""
-    outage = plan.outage(IN_STORMS, "follower", int(plan.random.uniform(*STORM)))
+    outage = plan.outage(IN_STORMS, "follower", int(plan.random.uniform(*STORM)), traffic="workload")
     if not plan.may_kill_during(outage):
         return
     hits_one = plan.chance(2 / 3)
@@ -232,7 +245,7 @@ def _flood(plan: _Plan) -> None:
     """Servers restart in a rare handler. Or all restart just after it, before later writes repair its mistake."""
     servers = len(plan.target.servers)
     until = Trigger(moment="start", follows=plan.next_unit + 1)
-    outage = plan.outage(IN_STORMS, "follower", DENSE, until=until)
+    outage = plan.outage(IN_STORMS, "follower", DENSE, traffic="flood", until=until)
     rare = Trigger(moment="writes", n=servers, follows=outage.unit)
     if plan.chance(2 / 3):
         _restart(plan, "all", replace(rare, wait=int(log_uniform(plan.random, *AFTER_HANDLER))))

@@ -1,6 +1,7 @@
 """Selects the families and patterns of faults that the user requested and the system allows."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 
 from splitbrain.errors import UsageError
 from splitbrain.systems.system import FaultModel, Share, Tolerance
@@ -121,52 +122,16 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
     families whose names begin with `messages.`. Raises UsageError for a name that does not exist, and for a family
     beyond the fault model unless `beyond_tolerance` lifts it.
     """
-    names = (*FAMILIES, *PATTERNS)
-    impossible = (*(() if model.admin else ("admin",)), *(LOSSY if model.reliable else ()))
-    offered = tuple(name for name in names if name not in impossible)
-    within = offered if beyond_tolerance else allowed(model)
     if faults == NONE:
         return ()
+    within = _offered(model) if beyond_tolerance else allowed(model)
     if faults == SWARM:
-        left_out = (*BY_NAME, *DEMANDS, *(() if model.leaders and model.holds else ("late-answers",)))
-        if model.foreign and not beyond_tolerance:
-            left_out += ("leaders",)  # For programs it consists of outages, which their swarm has anyway.
-        drawn = tuple(name for name in within if name in model.swarm or not (model.swarm or name in left_out))
-        if not drawn:
-            raise UsageError("faults: the system's fault model allows no faults; use --faults none")
-        return drawn
-    asked = {name for part in faults.split(",") for name in _named(part.strip())}
-    lossy = [name for name in LOSSY if name in asked]
-    if model.reliable and lossy:
-        raise UsageError(
-            f"faults: {', '.join(lossy)}: the system's connections lose and double nothing, as with TCP; "
-            "use partition, messages.delay or messages.hold"
-        )
-    if "upgrade" in asked:
-        raise UsageError("faults: upgrade needs two versions: leave it out here, and give --upgrade OLD:NEW")
-    if not model.holds and (holding := asked & {"links.hold", "late-answers"}):
-        raise UsageError(
-            f"faults: {', '.join(sorted(holding))}: this network cannot hold data: "
-            "use --world local with --network namespaces or proxies"
-        )
-    if not beyond_tolerance and "power" in within and asked & {"disk.reorder", "disk.torn"}:
-        raise UsageError("faults: disk.reorder and disk.torn are for simulated disks: use power for a database")
-    for name, promise in _PROMISES.items():
-        if name in asked and (beyond_tolerance or name not in within):
-            raise UsageError(f"faults: {name} tests {promise}: leave it out")
-    if "leaders" in asked and "leaders" not in within:
-        raise UsageError(
-            "faults: leaders needs to know which server leads: give a service `leads=`, and nodes a `role` and "
-            "`FaultModel(leaders=True)`; or use partition,kill,pause"
-        )
-    beyond = [name for name in names if name in asked and name not in within]
-    if beyond:
-        allow = "add `power=1` to the system's `Tolerance`, " if "power" in beyond and model.foreign else ""
-        raise UsageError(
-            f"faults: {', '.join(beyond)} is beyond the system's fault model, which allows "
-            f"{', '.join(within) or 'none'}; {allow}use one of these, or --beyond-tolerance to judge safety only"
-        )
-    return tuple(name for name in names if name in asked)
+        return _swarm(model, within, beyond_tolerance)
+    named = {name for part in faults.split(",") for name in _named(part.strip())}
+    asked = tuple(name for name in (*FAMILIES, *PATTERNS) if name in named)
+    for refusal in chain(_impossible(asked, model), _unpromised(asked, model, within, beyond_tolerance)):
+        raise UsageError(f"faults: {refusal}")
+    return asked
 
 
 def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
@@ -182,6 +147,63 @@ _PROMISES: Mapping[str, str] = {
     "fault model only",
     "patient-clients": "the promise of `liveness` with `retries`, which a system makes within its fault model only",
 }
+
+
+def _offered(model: FaultModel) -> tuple[str, ...]:
+    """The families and patterns that can be injected at all, also beyond the fault model."""
+    impossible = (*(() if model.admin else ("admin",)), *(LOSSY if model.reliable else ()))
+    return tuple(name for name in (*FAMILIES, *PATTERNS) if name not in impossible)
+
+
+def _swarm(model: FaultModel, within: Sequence[str], beyond_tolerance: bool) -> tuple[str, ...]:
+    """The families and patterns from which the default faults are drawn."""
+    left_out: list[str] = [*BY_NAME, *DEMANDS]
+    if not (model.leaders and model.holds):
+        left_out.append("late-answers")
+    if model.foreign and not beyond_tolerance:
+        left_out.append("leaders")  # For programs it consists of outages, which their swarm has anyway.
+    drawn = tuple(name for name in within if (name in model.swarm if model.swarm else name not in left_out))
+    if not drawn:
+        raise UsageError("faults: the system's fault model allows no faults; use --faults none")
+    return drawn
+
+
+def _impossible(asked: Sequence[str], model: FaultModel) -> Iterator[str]:
+    """The refusals of faults that cannot be injected, whatever the system promises."""
+    if model.reliable and (lossy := [name for name in LOSSY if name in asked]):
+        yield (
+            f"{', '.join(lossy)}: the system's connections lose and double nothing, as with TCP; "
+            "use partition, messages.delay or messages.hold"
+        )
+    if "upgrade" in asked:
+        yield "upgrade needs two versions: leave it out here, and give --upgrade OLD:NEW"
+    if not model.holds and (holding := [name for name in ("late-answers", "links.hold") if name in asked]):
+        yield (
+            f"{', '.join(holding)}: this network cannot hold data: "
+            "use --world local with --network namespaces or proxies"
+        )
+
+
+def _unpromised(
+    asked: Sequence[str], model: FaultModel, within: Sequence[str], beyond_tolerance: bool
+) -> Iterator[str]:
+    """The refusals of faults that the system does not promise to survive, the most helpful first."""
+    if not beyond_tolerance and "power" in within and {"disk.reorder", "disk.torn"}.intersection(asked):
+        yield "disk.reorder and disk.torn are for simulated disks: use power for a database"
+    for name, promise in _PROMISES.items():
+        if name in asked and (beyond_tolerance or name not in within):
+            yield f"{name} tests {promise}: leave it out"
+    if "leaders" in asked and "leaders" not in within:
+        yield (
+            "leaders needs to know which server leads: give a service `leads=`, and nodes a `role` and "
+            "`FaultModel(leaders=True)`; or use partition,kill,pause"
+        )
+    if beyond := [name for name in asked if name not in within]:
+        allow = "add `power=1` to the system's `Tolerance`, " if "power" in beyond and model.foreign else ""
+        yield (
+            f"{', '.join(beyond)} is beyond the system's fault model, which allows "
+            f"{', '.join(within) or 'none'}; {allow}use one of these, or --beyond-tolerance to judge safety only"
+        )
 
 
 def _named(name: str) -> Sequence[str]:

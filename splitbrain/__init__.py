@@ -67,6 +67,8 @@ if TYPE_CHECKING:
     from .nemesis.fault import Fault as Fault
     from .nemesis.fault import Trigger as Trigger
     from .nemesis.fault import Unit as Unit
+    from .nemesis.plan import Outline as Outline
+    from .nemesis.plan import Plan as Plan
     from .reports.record import RunRecord as RunRecord
     from .support.units import SECOND as SECOND
     from .systems.database import Connection as Connection
@@ -114,6 +116,7 @@ _MODULES = {
     "histories.operation": ("Operation", "Outcome", "Value"),
     "histories.store": ("load", "save"),
     "nemesis.fault": ("Effect", "Fault", "Trigger", "Unit"),
+    "nemesis.plan": ("Outline", "Plan"),
     "reports.record": ("RunRecord",),
     "support.units": ("SECOND",),
     "systems.database": ("Connection", "Database", "Group", "Program", "Refused", "Site", "Unknown"),
@@ -130,7 +133,9 @@ _LATER = {
     "minority",
     "Group",
     "Mix",
+    "Outline",
     "PerKey",
+    "Plan",
     "Repeat",
     "campaign_results",
     "dependency_graph",

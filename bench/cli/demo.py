@@ -57,7 +57,7 @@ def command(runs_dir: Path) -> int:
     """
     show([*map(Line, INTRODUCTION)])
     where = runs_dir / CAMPAIGN / "with-bug"
-    recording = Recording(DEMO.schedule, replay_command(where))
+    recording = Recording(None, replay_command(where))
     broken = run_and_show(DEMO, where, "the demo", budget=Budget(), recording=recording, shrink_seconds=SHRINK_SECONDS)
     link_latest(runs_dir, broken.directory)
     if broken.record.grade == "interrupted" or broken.interrupted:

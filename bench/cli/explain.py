@@ -113,9 +113,7 @@ def _shrink(path: Path, test: Test, results: Results, seconds: float) -> list[Li
         return [shrink_hint(test, path)]
     with reporter(f"{test.system}, seed {test.seed}") as progress:
         try:
-            faults = read_plan(path)
-            recording = None if faults is None else Recording(faults, results.record.command)
-            again = run(test, progress=progress, recording=recording)
+            again = run(test, progress=progress, recording=Recording(read_plan(path), results.record.command))
         except SplitbrainError as error:
             problem = str(error)
         else:

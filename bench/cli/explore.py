@@ -132,7 +132,7 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
     show([Line("")])
     test = as_test(explored.failed)
     where = place(runs, CAMPAIGN, test)
-    recording = Recording(test.schedule, replay_command(where))
+    recording = Recording(None, replay_command(where))
     result = run_and_show(test, where, "running the trace", budget=Budget(), recording=recording)
     link_latest(runs, result.directory)
     if not result.found_by:

@@ -17,6 +17,7 @@ from ..definition import arguments, catalogue
 from ..definition.arguments import Option
 from ..definition.test import OPTIONS, Test
 from ..driving.preparation import deploy, families, resolve, scheduled
+from ..worlds.choice import kind_of
 from . import completion
 from .common_options import budget, hosts
 from .option_types import length, number
@@ -52,7 +53,7 @@ class Requested:
         tested, _ = resolve(test)
         deployment = deploy(tested, test)
         test = scheduled(test, deployment)
-        families(test, tested, deployment)  # whether they are tolerated
+        families(test, tested, deployment, kind_of(tested, test))  # whether they are tolerated
         return test
 
     def job(self, test: Test) -> Job:

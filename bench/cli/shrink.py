@@ -18,7 +18,7 @@ from splitbrain.support.units import SECOND
 from ..definition.test import Test
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan
 from ..driving.driver import Progress
-from ..driving.preparation import plan_of, resolve
+from ..driving.preparation import resolve
 from ..driving.replay_command import replay_command
 from ..exits import INVALID
 from ..judging.stages import judging
@@ -73,7 +73,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
         if emit_test is not None:
             raise UsageError(f"--emit-test: {shown_path(path)} was a run in real time, which no test can repeat")
         return _history(path, test, runs_dir, budget)
-    faults = read_plan(path)
+    plan = read_plan(path)
     with reporter(f"shrinking {test.system}, seed {test.seed}") as progress:
         announced: set[str] = set()
 
@@ -84,18 +84,19 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
                 with progress.silent():
                     announce(size)
 
-        before = run(test, progress=progress, recording=None if faults is None else Recording(faults, ""))
+        before = run(test, progress=progress, recording=Recording(plan, ""))
         if before.record.grade == "interrupted":
             raise KeyboardInterrupt
         if not before.found_by:
             raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
         tell(before)
-        shrunk = shrink(before, plan_of(test) if faults is None else faults, cause, tell=tell, processes=jobs())
-    if shrunk.result is not None:
-        test = (shrunk.result if emit_test is None or shrunk.interrupted else renumbered(shrunk.result, cause)).test
-        faults = test.schedule
+        shrunk = shrink(before, cause, tell=tell, processes=jobs())
+    smallest = before if shrunk.result is None else shrunk.result
+    if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
+        smallest = renumbered(smallest, cause)
+    test = smallest.test
     where = place(runs_dir, CAMPAIGN, test)
-    again = Recording(plan_of(test) if faults is None else faults, replay_command(where), shrunk.minimal)
+    again = Recording(smallest.plan, replay_command(where), shrunk.minimal)
     result = run_and_show(test, where, "running it again", budget=budget, recording=again, spare=2)
     link_latest(runs_dir, result.directory)
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])

@@ -64,7 +64,7 @@ def command(
     with suppress(KeyboardInterrupt):
         for turn, tally in product(range(1, runs + 1), tallies):
             test = tests[tally.label]
-            recording = None if plan is None else Recording(plan, command_of(test))
+            recording = Recording(plan, command_of(test))
             try:
                 result = run(test, place(runs_dir, CAMPAIGN, test), budget=budget, recording=recording)
             except ContractError as error:

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from splitbrain.errors import UsageError
 from splitbrain.histories.argument_errors import mistaken
 from splitbrain.nemesis.fault import UNNUMBERED, Fault
+from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.selection import PLANNER
 from splitbrain.reports.words import encodable, printable
 from splitbrain.support.units import length_of
@@ -176,6 +177,12 @@ def probe(_: str, given: object) -> Probe | None:
     if given is None or isinstance(given, Probe):
         return given
     raise mistaken("probe is set by the command `splitbrain probe`", given)
+
+
+def plan(_: str, given: object) -> Plan | None:
+    if given is None or isinstance(given, Plan):
+        return given
+    raise mistaken("plan is the `plan` of an earlier result; pass a list of faults as `faults`", given)
 
 
 def flag(name: str, given: object) -> bool:

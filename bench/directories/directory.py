@@ -3,8 +3,9 @@
 runs/latest                     a link to the run that ended last; without links, a file with `run: PATH`
 runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and so on
     test.json                   the test, and the code that ran it
+    plan.json                   the plan, which `replay` follows
     history.jsonl               what happened, written while it happens
-    faults.jsonl                the plan, with what each fault hit and did; `replay` takes it from here
+    faults.jsonl                the faults that the run came to, with their targets and effects
     messages.jsonl              every event of the simulation; messages.jsonl.gz if there are more than 100,000
     servers.json                the server of each operation, roles over time, log lines with times
     nodes/<node>.log            what nodes logged
@@ -31,6 +32,7 @@ from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.formats.jsonl import to_header
 from splitbrain.histories.journal import FileJournal
 from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.event_files import as_json, as_line
 from splitbrain.reports.record import RunRecord, Size
 from splitbrain.reports.server_record import ServerRecord
@@ -41,13 +43,14 @@ from splitbrain.support import output_file
 from ..definition.test import Test, as_data, run_id
 from ..worlds.provenance import Provenance
 from .kept_runs import decoded
-from .names import FAULTS, SERVERS, TEST
+from .names import FAULTS, PLAN, SERVERS, TEST
 from .names import HISTORY as HISTORY
 from .names import REPORT as REPORT
 from .names import RESULTS as RESULTS
 
 LOGS, CAPTURE, DATA = "nodes", "network.pcap", "data"
 LATEST, _POINTER = "latest", b"run: "
+PLAN_FORMAT = 1
 
 
 class Recorded(msgspec.Struct, frozen=True, kw_only=True):
@@ -71,6 +74,12 @@ class Results(msgspec.Struct, frozen=True, kw_only=True):
         return self.record.size(self.operations)
 
 
+class _Format(msgspec.Struct):
+    """The first field of `plan.json`. The others are those of `Plan`."""
+
+    format: int
+
+
 class _Planned(msgspec.Struct):
     """What a line of `faults.jsonl` holds, but for what came of the fault."""
 
@@ -84,10 +93,11 @@ class RunDirectory:
     one line, if the file system does not let it.
     """
 
-    def __init__(self, wanted: Path, recorded: Recorded) -> None:
+    def __init__(self, wanted: Path, recorded: Recorded, plan: Plan) -> None:
         with explained(wanted):
             self.path, self._before = _take(wanted, _stored(recorded))
         try:
+            self.write_lines(PLAN, [{"format": PLAN_FORMAT, **msgspec.to_builtins(plan)}])
             self.journal = FileJournal(self.path / HISTORY)
         except RunDirectoryError:
             shutil.rmtree(self.path, ignore_errors=True)  # nothing is in it
@@ -136,7 +146,7 @@ class RunDirectory:
         """Remove it if nothing has happened in it, and there are no logs, which say why."""
         with suppress(OSError):
             files = {path.name for path in self.path.rglob("*") if path.is_file()}
-            if files == {TEST, HISTORY} and not self.has_events():
+            if files == {TEST, PLAN, HISTORY} and not self.has_events():
                 shutil.rmtree(self.path)
 
     def merge(self) -> None:
@@ -249,11 +259,30 @@ def read_checkers(directory: Path, validity: str = "") -> tuple[str, ...]:
         return ()
 
 
-def read_plan(directory: Path) -> tuple[Fault, ...] | None:
-    """The faults that were planned for the run of a run directory, None if they were not kept.
+def read_plan(directory: Path) -> Plan | tuple[Fault, ...] | None:
+    """The plan of a stored run. Raises RunDirectoryError if it cannot be read.
 
-    Raises RunDirectoryError if they cannot be read.
+    Releases up to 0.5 stored only the faults, and of an interrupted run only some. None if the plan is not known.
     """
+    path = directory / PLAN
+    try:
+        stored = path.read_bytes()
+        if (found := msgspec.json.decode(stored, type=_Format).format) > PLAN_FORMAT:
+            raise RunDirectoryError(
+                f"{path}: it has format {found}, which this version cannot read: upgrade Splitbrain"
+            )
+        return msgspec.json.decode(stored, type=Plan)
+    except FileNotFoundError:
+        record = read_record(directory)
+        return None if record is not None and record.grade == "interrupted" else _read_faults(directory)
+    except OSError as error:
+        raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
+    except msgspec.DecodeError as error:
+        what = f"{path}: not a plan as this version knows it: {error}"
+        raise RunDirectoryError(f"{what}; without this file the faults are taken from {FAULTS}") from None
+
+
+def _read_faults(directory: Path) -> tuple[Fault, ...] | None:
     path = directory / FAULTS
     try:
         lines = path.read_bytes().splitlines()

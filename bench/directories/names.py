@@ -3,6 +3,7 @@
 from typing import Final
 
 TEST: Final = "test.json"
+PLAN: Final = "plan.json"
 HISTORY: Final = "history.jsonl"
 FAULTS: Final = "faults.jsonl"
 EVENTS: Final = "messages.jsonl"

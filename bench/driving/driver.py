@@ -1,23 +1,19 @@
 """The main loop of a run, which passes actions and events between the runner and the world until the run ends."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, WorldError
 from splitbrain.histories.event import Event
-from splitbrain.histories.history import History
 from splitbrain.histories.journal import Journal, MemoryJournal
-from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.reports.record import Finding
 
 from ..judging.live_check import Watch
 from ..worlds.crash import OUT_OF_FILES, crash_of, out_of_files, sentence_of
-from ..worlds.world import World, WorldRecord
+from ..worlds.world import World
 from .preparation import Prepared
-from .runner import Runner, Summary
+from .runner import Runner
 
 
 class Progress(Struct, frozen=True):
@@ -33,24 +29,6 @@ class Progress(Struct, frozen=True):
     waits: str = ""
 
 
-@dataclass(frozen=True)
-class Played:
-    """The record of a driven run. `interrupted` says why it is incomplete, and is "" if it is complete."""
-
-    history: History
-    summary: Summary
-    faults: Sequence[Fault]
-    world: WorldRecord
-    interrupted: str = ""
-
-    @property
-    def effects(self) -> tuple[Effect, ...]:
-        """What each fault of the plan did, those that never fired included."""
-        by_unit = {effect.unit: effect for effect in self.world.effects}
-        by_unit |= {unit: replace(by_unit[unit], count=count) for unit, count in self.summary.awaited.items()}
-        return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)
-
-
 class Ending(Struct, frozen=True):
     """How a run ended."""
 
@@ -58,6 +36,8 @@ class Ending(Struct, frozen=True):
     """Why it did not go on to its end; "" if it did."""
     findings: Sequence[Finding] = ()
     """The violations that the world found after the last operation."""
+    can_go_on: bool = False
+    """Whether it has only reached the time `until`."""
 
 
 class Record:
@@ -85,24 +65,32 @@ class Record:
 
 
 def drive(
-    runner: Runner, world: World, watch: Watch | None, progress: Callable[[Progress], None] | None, prepared: Prepared
+    runner: Runner,
+    world: World,
+    watch: Watch | None,
+    progress: Callable[[Progress], None] | None,
+    prepared: Prepared,
+    until: int | None = None,
 ) -> Ending:
-    """Drive the run to its end, or to the first violation.
+    """Drive the run to its end, to the first violation, or to the time `until`, from which a further call goes on.
 
     Where the code of the system goes wrong the run ends, and the runner knows of a crash. Raises ContractError if that
     happens while the nodes start, or in the warm-up of a database. (When the first operation comes depends on the seed,
     and must not decide.)
     """
-    runner.expect(world.restart)
-    started = world.now if prepared.kind.repeatable else 0
-    runner.begin(started)
+    if not runner.has_begun:
+        runner.expect(world.restart)
+        runner.begin(world.now if prepared.kind.repeatable else 0)
     try:
         if runner.script is not None:
             runner.script(runner, world, prepared.test)
         while not runner.done and not (watch and watch.stopped):
+            if until is not None and world.now >= until:
+                return Ending(can_go_on=True)
             for action in runner.next(world.now):
                 world.perform(action)
-            for report in world.advance(runner.wake):
+            wake = runner.wake
+            for report in world.advance(wake if until is None else min(until, wake or until)):
                 runner.handle(report, world.now)
                 if watch is not None:
                     watch.report(report, world.now)
@@ -120,7 +108,7 @@ def drive(
             raise
         return Ending(f"the run could not go on: {OUT_OF_FILES}")
     except (ContractError, SystemExit) as error:
-        if world.now == started:
+        if world.now == runner.summary.started_at:
             raise
         if runner.phase == "warm-up" and not runner.summary.crashes:
             raise ContractError(f"before any fault, {sentence_of(error)}") from None

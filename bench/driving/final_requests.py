@@ -7,7 +7,7 @@ from dataclasses import replace
 from splitbrain.histories.event import Invocation
 
 from ..definition.generators import DONE, Context, Done, Generator, Request, Step, Update, Wait
-from .writes import is_reading_transaction
+from ..judging.writes import is_reading_transaction
 
 
 class FinalRequests:

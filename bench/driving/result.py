@@ -3,38 +3,33 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from splitbrain.checkers.stats import ERRORS
-from splitbrain.histories.history import History
-from splitbrain.nemesis.effects import inert
-from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.checkers.stats import ERRORS, commonest_errors
 from splitbrain.reports.clients import client_names, renamed
-from splitbrain.reports.fault_phase import PARTS, served
-from splitbrain.reports.record import Crash, Grade, RunRecord
+from splitbrain.reports.record import Crash, RunRecord
 from splitbrain.systems.system import Deployment, System
 
 from ..definition.test import Test
+from ..judging.caveats import caveats_of
 from ..judging.grades import Observed, beyond, grade_of
 from ..judging.live_check import Watch
+from ..judging.measurement import Measurement
+from ..judging.objections import objection_to
+from ..judging.played import Played
 from ..judging.stages import Verdicts
-from .driver import Played
-from .measurement import Measured
 from .replay_command import again, command, facts
 
 
 def record_of(
-    test: Test,
-    played: Played,
-    measured: Measured,
+    measured: Measurement,
     judged: Verdicts,
     interrupted: str,
     warnings: Sequence[str],
     watch: Watch | None,
 ) -> RunRecord:
     """All that reports say of a run, once its history was judged; `interrupted` says what ended it before its time."""
+    test, played = measured.test, measured.played
     summary, effects = played.summary, played.effects
-    objection = objection_to(played.history, played.faults, effects, summary.healed_at)
-    if objection is None and summary.healed_at is not None:
-        objection = measured.objection
+    objection = objection_to(measured)
     of_world = played.world.objection
     observed = Observed(summary.findings, summary.liveness, summary.crashes, objection, of_world, interrupted)
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
@@ -45,7 +40,7 @@ def record_of(
         if grade == "valid" and summary.healed_at is not None:
             sentence = _passed(sentence, measured)
         if grade not in ("invalid", "crashed") and ERRORS not in sentence:
-            sentence += measured.errors
+            sentence += commonest_errors(measured.operations)
     if played.world.caveat and grade not in ("invalid", "crashed", "interrupted"):
         sentence += f"; {played.world.caveat}"
     names = client_names(played.history.operations) if grade != "valid" else {}
@@ -70,26 +65,6 @@ def record_of(
         tested=measured.tested,
         objection=of_world or objection,
         assertions=played.world.assertions,
-    )
-
-
-def objection_to(
-    history: History, plan: Sequence[Fault], effects: Sequence[Effect], healed_at: int | None = None
-) -> tuple[Grade, str] | None:
-    """The grade of a run whose faults had no effect, or left clients hardly served; None for any other run.
-
-    `healed_at` is when all faults were over (nanoseconds). Further objections are in measurement.py.
-    """
-    if inert(plan, effects):
-        planned = "1 fault was planned, and it" if len(plan) == 1 else f"{len(plan)} faults were planned, and not one"
-        reason = next((f": {effect.downgraded}" for effect in effects if effect.downgraded), "")
-        return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
-    under_faults = served(history, effects, healed_at)
-    if under_faults is None or not under_faults.hardly:
-        return None
-    return "vacuous", (
-        f"hardly anything succeeded under faults: {sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,} "
-        f"operations, in {under_faults.parts} of {PARTS} equal slices of that time"
     )
 
 
@@ -118,11 +93,11 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
     )
 
 
-def _passed(sentence: str, measured: Measured) -> str:
+def _passed(sentence: str, measured: Measurement) -> str:
     """The reason of the checkers, followed by what the run has tested."""
     tested = measured.tested
     families = tested.families and f"faults: {tested.families}"
-    parts = (sentence, f"{tested.succeeded:,} succeeded", tested.phrase, families, measured.caveat)
+    parts = (sentence, f"{tested.succeeded:,} succeeded", tested.phrase, families, caveats_of(measured))
     return "; ".join(filter(None, parts))
 
 

@@ -5,17 +5,18 @@
     clients   round  read all  write      round        round     read all  write
 
 The next outage begins only when clients were served again. Otherwise it might repair a system that is stuck for good.
-What clients ask never depends on a fault that has not begun, because a stored run keeps only the others.
+The requests of clients never depend on a fault that has not begun, so that a further fault changes nothing before it.
 """
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import Final
 
 from splitbrain.nemesis.draws import log_uniform
 from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.plan import Plan, Traffic
 from splitbrain.nemesis.scenarios import DENSE
 from splitbrain.systems.random_streams import stream
 
@@ -40,21 +41,20 @@ class Until:
 
 
 class ScenarioCourse:
-    """Takes the place of `Outages` (outage.py), and is the generator of the fault phase. Times are nanoseconds.
+    """A `Course`, and also the generator of the fault phase. Times are nanoseconds.
 
-    `scale` is the system's time scale. The fault phase ends early if clients are not served for the time `patience`.
-    An outage begins in the middle of `writers` writes.
+    The fault phase ends early if clients are not served for the time `patience`. An outage begins in the middle of
+    `writers` writes.
     """
 
     warnings: Final = ()
 
-    def __init__(
-        self, plan: Sequence[Fault], rounds: Rounds, *, scale: int, patience: int, writers: int, seed: int
-    ) -> None:
+    def __init__(self, plan: Plan, rounds: Rounds, *, patience: int, writers: int, seed: int) -> None:
         self._rounds = rounds
-        self._scale, self._patience, self._seed = scale, patience, seed
+        self._scale, self._patience, self._seed = plan.outline.scale, patience, seed
         self._writers = writers
-        self._moments = Moments(plan)
+        self._moments = Moments(plan.faults)
+        self._traffic = dict(plan.traffic)
         self._outages: deque[Fault] = deque()
         self._sequel: Fault | None = None
         self._current: Unit | None = None
@@ -156,22 +156,26 @@ class ScenarioCourse:
         yield Until(NEVER, lambda: self._current)
         assert self._current is not None
         if self._current.nodes or self._current.grudge:
-            yield from self._away(self._current.fault)
+            yield from self._away(self._current.fault, self._traffic_during(planned, self._current.fault))
         if not self._is_over():
             self._outbox.append(Undo(planned.unit))
             yield Until(NEVER, self._is_over)
 
-    def _away(self, outage: Fault) -> Iterator[Until]:
+    def _traffic_during(self, planned: Fault, begun: Fault) -> Traffic:
+        """As planned, unless the outage has found no leader and was cut too short for rounds (nemesis/resolve.py)."""
+        has_missed_leader = planned.linger and not begun.linger
+        return "workload" if has_missed_leader and begun.lasts <= DENSE else self._traffic.get(planned.unit, "write")
+
+    def _away(self, outage: Fault, traffic: Traffic) -> Iterator[Until]:
         """The time of an outage. After a failover it ends when a write was answered and its `linger` is over."""
         rounds, start = self._rounds, self._now
         end = start + outage.lasts
-        if outage.lasts <= DENSE and not outage.linger:
-            # With `until` it waits for something that only many writes bring about.
-            (rounds.flood if outage.until else rounds.run_workload)(start)
+        if traffic in ("workload", "flood"):
+            (rounds.flood if traffic == "flood" else rounds.run_workload)(start)
             yield Until(end, self._is_over)
             return
-        if outage.in_outage or outage.until:
-            rounds.rest(start)  # A write would replace the last outage's, or cause the syncs that `until` waits for.
+        if traffic == "rest":
+            rounds.rest(start)
         else:
             rounds.write(start, witnesses=WITNESSES)
         yield Until(start + int(LAST_ROUND * outage.lasts), self._has_changed)

@@ -22,7 +22,7 @@ from splitbrain.systems.system import System
 from ..definition.generators import DONE, Context, Done, Generator, Request, Step, Update, Wait
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
-from .writes import WRITES
+from ..judging.writes import WRITES
 
 FIRST_SUCCESS: Final = 30 * SECOND
 """How long a cluster has for its first success, unless its adapter states `starts_within`."""

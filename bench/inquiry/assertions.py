@@ -12,7 +12,7 @@ from splitbrain.reports.story.story import MOST, Mark, Sentence, Story
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.words import clipped, keyed_request
 
-from ..driving.driver import Played
+from ..judging.played import Played
 from .inquiry import UNTRIED, all_needed
 
 EVENTS, OPERATIONS = 3, 2

@@ -11,7 +11,7 @@ from splitbrain.reports.story.outline import outline, outline_of_unserved
 from splitbrain.reports.story.story import MOST, Story
 from splitbrain.reports.times import TimeFormat
 
-from ..driving.driver import Played
+from ..judging.played import Played
 from .inquiry import all_needed
 
 

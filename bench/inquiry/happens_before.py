@@ -6,6 +6,7 @@ import networkx as nx
 
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.story.steps import Step
 
@@ -16,13 +17,13 @@ from ..worlds.choice import kind_of_test
 from .rerun import observed
 
 
-def happens_before(test: Test, record: RunRecord) -> "nx.DiGraph[int]":
+def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int]":
     """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
     if kind_of_test(test).inspect is None:
         raise UsageError(f"happens_before() needs a simulated run, and this one ran in the world {test.world}")
     if record.grade == "interrupted":
         raise UsageError("happens_before() needs a complete run, and this one was interrupted: run the test again")
-    prepared = prepare(test, None, pcap=False, keep_data=False)
+    prepared = prepare(test, plan)
     watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
     world, _ = observed(prepared, watch, lambda: None, windows=())
     if world.record().trace.hash != record.event_log:

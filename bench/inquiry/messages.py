@@ -18,7 +18,7 @@ from splitbrain.reports.story.suspects import named_operations, one_key_of, prov
 from splitbrain.reports.story.trace import Trace
 from splitbrain.reports.times import TimeFormat
 
-from ..driving.driver import Played
+from ..judging.played import Played
 from .inquiry import all_needed
 
 NOTE: Final = "This account rests on messages alone. For the state of the nodes, read their logs."

@@ -83,7 +83,7 @@ class Trials:
 
     def takes(self, effect: Effect) -> bool | None:
         """Whether a run takes a fault to fail. None if only this very run does: with other noise it fails seldom."""
-        faults, since = self._prepared.faults, max(effect.started or 0, self._first)
+        faults, since = self._prepared.plan.faults, max(effect.started or 0, self._first)
         without = tuple(fault for fault in faults if fault.unit != effect.unit)
         half = DRAWS // 2
         if self.at_least(half, without, since):
@@ -97,7 +97,7 @@ class Trials:
         first, end = 0, len(moments)
         while first < end:
             middle = (first + end) // 2
-            if self.at_least(NEARLY_ALL, self._prepared.faults, moments[middle] + 1):
+            if self.at_least(NEARLY_ALL, self._prepared.plan.faults, moments[middle] + 1):
                 end = middle
             else:
                 first = middle + 1

@@ -58,7 +58,7 @@ def with_page(exam: Exam, marked: Mark, folder: Path, runs: Path) -> Mark:
         return marked
     test = _test(exam, marked.number, folder, marked.seed)
     try:
-        kept = run(test, place(runs, "labs", test), recording=Recording((), marked.command), trials=False)
+        kept = run(test, place(runs, "labs", test), recording=Recording(None, marked.command), trials=False)
     except RunDirectoryError:
         raise
     except Exception:  # The mark has the reason, and stands without a page.

@@ -63,7 +63,7 @@ def plain_faults(result: RunResult) -> Proposals:
         if fault.unit not in spans or fault.after_heal or _waits_for_disk(fault):
             return fault
         start, stop = spans[fault.unit]
-        return replace(_timed(result, fault), lasts=max(1, stop - start), until=None)
+        return replace(_at_its_start(result, fault), lasts=max(1, stop - start), until=None)
 
     schedule = tuple(map(plain, test.schedule))
     if schedule != test.schedule:
@@ -120,7 +120,7 @@ def _excerpt(result: RunResult, test: Test, begin: int, end: int) -> Test:
         at = fault.at
         if isinstance(at, Trigger) and (at.follows in units or (at.follows is None and at.after >= begin)):
             return replace(fault, at=replace(at, after=max(0, at.after - begin)))
-        timed = _timed(result, fault)
+        timed = _at_its_start(result, fault)
         return replace(timed, at=timed.begins - begin)
 
     schedule = whole(tuple(moved(fault) for fault in test.schedule if fault.unit in units))
@@ -130,7 +130,7 @@ def _excerpt(result: RunResult, test: Test, begin: int, end: int) -> Test:
     return replace(test, time=end - begin, requests=tuple(requests), schedule=schedule)
 
 
-def _timed(result: RunResult, fault: Fault) -> Fault:
+def _at_its_start(result: RunResult, fault: Fault) -> Fault:
     """A fault that has begun in the run, with that time in place of its trigger."""
     effect = next(each for each in result.record.effects if each.unit == fault.unit)
     on = ",".join(effect.targets) if fault.on == "trigger" and effect.targets else fault.on

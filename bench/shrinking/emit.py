@@ -7,9 +7,12 @@ from dataclasses import fields
 from decimal import Decimal
 from pathlib import Path
 from textwrap import wrap
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
+
+from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.reports.explain import explain
 from splitbrain.reports.words import printable
 from splitbrain.support.units import SHORTEST, UNITS
@@ -34,6 +37,8 @@ WHY_ORIGINAL: Final = (
     "fix, also try more seeds (--seeds 20):"
 )
 
+Part: TypeAlias = Fault | Trigger | Request | Plan | Outline
+
 
 def emitted(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
     """The text of a file with a test. It imports the system, fails as the run did, and passes once that is mended.
@@ -46,7 +51,7 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
     functions = [_function(name, "TEST", test, folder)]
     if original is not None and not original.requests and original != test and kind_of_test(test).costly:
         tests["ORIGINAL"] = original
-        comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {command(original)}")
+        comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {command(replace(original, plan=None))}")
         functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, folder, comment))
     # The tests stand outside of the functions, whose code pytest prints when they fail.
     constants = [_constant(constant, each) for constant, each in tests.items()]
@@ -128,9 +133,10 @@ def _wrapped(line: str) -> list[str]:
     return wrap(line, LINE, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
 
 
-def _parts(test: Test) -> Iterator[Fault | Trigger | Request]:
+def _parts(test: Test) -> Iterator[Part]:
     yield from test.requests
-    for fault in test.schedule:
+    yield from () if test.plan is None else (test.plan, test.plan.outline)
+    for fault in (*test.schedule, *(() if test.plan is None else test.plan.faults)):
         yield fault
         yield from (moment for moment in (fault.at, fault.until) if isinstance(moment, Trigger))
 
@@ -160,7 +166,7 @@ def _is_long(fault: Fault) -> bool:
     return not any(isinstance(time, int) and 0 < time < SHORTEST for time in times)
 
 
-def _call(part: Fault | Trigger | Request, before: str = "", without: str = "") -> Code:
+def _call(part: Part, before: str = "", without: str = "") -> Code:
     """The call that makes this part of a test, without what is usual."""
     usual: dict[str, object]
     if isinstance(part, Request):
@@ -185,8 +191,10 @@ def _named(name: str, value: object) -> Code:
 
 
 def _value(name: str, value: Any, before: str = "") -> Code:
-    if isinstance(value, Trigger):
+    if isinstance(value, Trigger | Plan | Outline):
         return _call(value, before)
+    if isinstance(value, tuple) and value and isinstance(value[0], Fault):
+        return Bracketed(f"{before}[", tuple(map(_call, value)), "]")
     if name in TIMES and isinstance(value, int) and value:
         return before + (_time(value) if value >= SHORTEST else f"{value:_}")
     return _quoted(value, before)

@@ -10,8 +10,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.nemesis.fault import Fault
-
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
 from ..run import RunResult
@@ -113,7 +111,7 @@ class Search:
 
     def improve(self, steps: Sequence[Step], noise: int) -> None:
         """Give faults their times, and take these steps, one after the other."""
-        self.take(_timed_faults, noise)
+        self.take(_faults_without_triggers, noise)
         for step in steps:
             self.take(_of_test(step), noise)
 
@@ -173,7 +171,6 @@ class Search:
 
 def shrink(
     result: RunResult,
-    plan: Sequence[Fault],
     cause: Cause,
     *,
     over: Callable[[], bool] = lambda: False,
@@ -181,7 +178,7 @@ def shrink(
     tell: Callable[[RunResult], None] = lambda _: None,
     processes: int = 1,
 ) -> Shrunk:
-    """Look for the smallest test that fails for the same cause as the run, whose faults were planned so.
+    """Look for the smallest test that fails for the same cause as the run.
 
     The same run gives the same test, unless `over` ends the search before its time. `tell` is given each result that is
     smaller than those before. Once `hurry` is true, the search only removes faults that are not needed. Trials that
@@ -199,9 +196,9 @@ def shrink(
         search = Search(cause, cause(result), EVENTS * cost, lambda: over() or hurry(), tell, workers)
         try:
             if is_costly:
-                _in_few_trials(search, result, plan)
+                _in_few_trials(search, result)
             else:
-                _in_rounds(search, result, plan, _rounds_of_a_service(result) if is_service else ROUNDS)
+                _in_rounds(search, result, _rounds_of_a_service(result) if is_service else ROUNDS)
             search.left, search.out_of_time, test = POLISH * cost, over, None
             while search.result is not None and test != (test := search.result.test):
                 search.improve((fewer_faults,), 0)
@@ -221,12 +218,10 @@ def renumbered(result: RunResult, cause: Cause) -> RunResult:
     return result if search.result is None else search.result
 
 
-def _in_rounds(
-    search: Search, result: RunResult, plan: Sequence[Fault], rounds: Sequence[tuple[Sequence[Step], int]]
-) -> None:
+def _in_rounds(search: Search, result: RunResult, rounds: Sequence[tuple[Sequence[Step], int]]) -> None:
     """The search where trials are cheap."""
     for steps, noise in rounds:
-        if search.result is not None or search.first(chosen(result, plan), noise):
+        if search.result is not None or search.first(chosen(result), noise):
             search.improve(steps, noise)
     size = None
     while search.result is not None and size != (size := _size(search.result.test)) and not search.over:
@@ -235,13 +230,13 @@ def _in_rounds(
     search.improve(FINE, min(4, rounds[-1][1]))
 
 
-def _in_few_trials(search: Search, result: RunResult, plan: Sequence[Fault]) -> None:
+def _in_few_trials(search: Search, result: RunResult) -> None:
     """The search where a trial costs seconds: the largest cuts come first, and most are tried with one seed only.
 
     Another seed elects another leader, and so it seldom helps once few clients are left.
     """
-    cut = [each for whole in islice(chosen(result, plan), 1) for each in excerpts(result, whole)]
-    attempts = (cut[:-1], OTHER_SEEDS), (chain(cut, chosen(result, plan)), 0), (chosen(result, plan), OTHER_SEEDS)
+    cut = [each for whole in islice(chosen(result), 1) for each in excerpts(result, whole)]
+    attempts = (cut[:-1], OTHER_SEEDS), (chain(cut, chosen(result)), 0), (chosen(result), OTHER_SEEDS)
     if not any(search.first(tests, noise) for tests, noise in attempts):
         return
     size = None
@@ -256,7 +251,7 @@ def _of_test(step: Step) -> Callable[[RunResult], Proposals]:
     return lambda result: step(result.test)
 
 
-def _timed_faults(result: RunResult) -> Proposals:
+def _faults_without_triggers(result: RunResult) -> Proposals:
     return timed_faults(result.test, result.record.effects, result.record.started_at)
 
 

@@ -15,10 +15,9 @@ from splitbrain.support import output_file
 from splitbrain.support.processor_time import processor_time
 
 from ..definition.test import Test
-from ..directories.directory import explained, read_plan, read_servers
+from ..directories.directory import explained, read_servers
 from ..directories.names import REPORT, SMALLEST
 from ..driving.driver import Progress
-from ..driving.preparation import plan_of
 from ..driving.replay_command import replay_command
 from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
@@ -57,8 +56,6 @@ def keep_smallest(
         progress(Progress(f"shrinking (at most {seconds:g} s of CPU time)", 0, len(smaller.history)))
 
     tell(result)
-    plan = read_plan(directory)
-    plan = plan_of(result.test) if plan is None else plan
     processor_start, wall_start = processor_time(), monotonic()
 
     def has_used(share: float) -> bool:
@@ -66,7 +63,6 @@ def keep_smallest(
 
     shrunk = shrink(
         result,
-        plan,
         cause,
         over=lambda: has_used(1),
         hurry=lambda: has_used(HURRY),
@@ -77,7 +73,7 @@ def keep_smallest(
     if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):
         return None, finished
     test, where = shrunk.result.test, directory / SMALLEST
-    recording = Recording(test.schedule, replay_command(where), shrunk.minimal)
+    recording = Recording(shrunk.result.plan, replay_command(where), shrunk.minimal)
     has_time_for_trials = finished and monotonic() - wall_start < wall_seconds / 2
     small = run(test, where, recording=recording, trials=has_time_for_trials)
     assert small.directory is not None

@@ -178,7 +178,7 @@ def timed_faults(test: Test, effects: Sequence[Effect], began: int = 0) -> Propo
 
     The run `began` at this time of the world's clock, from which the times of faults count.
     """
-    timed = {place: _timed(test.schedule[place], effects, began) for place in range(len(test.schedule))}
+    timed = {place: _ways_without_trigger(test.schedule[place], effects, began) for place in range(len(test.schedule))}
     events = [place for place, faults in timed.items() if faults]
     if not events:
         return
@@ -334,7 +334,7 @@ def _with_fault(test: Test, place: int, fault: Fault) -> Test:
     return replace(test, schedule=(*test.schedule[:place], fault, *test.schedule[place + 1 :]))
 
 
-def _timed(fault: Fault, effects: Sequence[Effect], began: int) -> list[Fault]:
+def _ways_without_trigger(fault: Fault, effects: Sequence[Effect], began: int) -> list[Fault]:
     """The fault at its time, aimed in one way or another; none if it has one, did not come, or needs its moment."""
     begun = next((effect.started for effect in effects if effect.unit == fault.unit), None)
     if begun is None or not isinstance(fault.at, Trigger) or fault.at.moment in ("writes", "served"):

@@ -21,9 +21,8 @@ from splitbrain.systems.system import System
 
 from ..definition.test import Arguments, Test
 from ..directories.directory import REPORT, place
-from ..driving.preparation import plan_of
 from ..driving.replay_command import replay_command
-from ..run import Recording, RunResult, keep, run
+from ..run import RunResult, keep, run
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
 from ..shrinking.smallest import is_too_costly
@@ -141,7 +140,7 @@ def _kept(result: RunResult, runs: Path) -> RunResult:
         return result
     test = result.test
     where = place(runs, CAMPAIGN, test)
-    return keep(result, where, Recording(test.schedule or plan_of(test), replay_command(where)))
+    return keep(result, where, replay_command(where))
 
 
 def _shown(result: RunResult) -> Iterator[str]:
@@ -159,7 +158,7 @@ def _smaller(result: RunResult) -> RunResult:
     if result.test.requests or is_too_costly(result.test, len(result.history), SECONDS):
         return result
     end = time.monotonic() + SECONDS
-    shrunk = shrink(result, plan_of(result.test), cause, over=lambda: time.monotonic() > end)
+    shrunk = shrink(result, cause, over=lambda: time.monotonic() > end)
     if shrunk.interrupted:
         raise KeyboardInterrupt
     return result if shrunk.result is None else shrunk.result

@@ -98,12 +98,16 @@ class Lost(Struct, frozen=True):
 
 
 class Crashed(Struct, frozen=True):
-    """A server has ended by itself, or code of the system has raised. See `reports.record.Crash`."""
+    """A server has ended by itself, or code of the system has raised. See `reports.record.Crash`.
+
+    If there are `details`, the runner puts the time of the crash between the `sentence` and them.
+    """
 
     node: str
     sentence: str
     excuse: str = ""
     traceback: tuple[str, ...] = ()
+    details: str = ""
 
 
 class InvariantBroken(Struct, frozen=True):

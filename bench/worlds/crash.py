@@ -41,22 +41,24 @@ _OTHERS = re.compile(r"node:|node_modules|site-packages|/lib/python|/src/runtime
 
 
 class NodeError(ContractError):
-    """Code that ran for the `node` has raised an exception."""
+    """Code that ran for the `node` has raised an exception. If the sentence has a time, `parts` stand around it."""
 
-    def __init__(self, sentence: str, node: str = "") -> None:
+    def __init__(self, sentence: str, node: str = "", parts: tuple[str, str] | None = None) -> None:
         super().__init__(sentence)
         self.node = node
+        self.parts = parts
 
 
 def handler_error(node: str, handler: str, time: int, error: Exception) -> NodeError:
     """The exception of a handler at a time (nanoseconds) in one line. `handler` is "" if it is one of the bench."""
     reason = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}"
-    return NodeError(f"{node}{handler and f': {handler}'} at {time / SECOND:.3f} s: {reason}", node)
+    where, details = f"{node}: {handler}" if handler else node, f": {reason}"
+    return NodeError(with_time(where, time, details), node, (where, details))
 
 
-def counted_from(start: int, sentence: str, time: int) -> str:
-    """The sentence on a crash at this time of the world's clock, with the time since the run's start in its place."""
-    return sentence.replace(f" at {time / SECOND:.3f} s", f" at {(time - start) / SECOND:.3f} s", 1)
+def with_time(sentence: str, time: int, details: str) -> str:
+    """The whole sentence on a crash at this time (nanoseconds): `n1 ended by itself at 1.500 s, with code 3`."""
+    return f"{sentence} at {time / SECOND:.3f} s{details}"
 
 
 def out_of_files(error: BaseException) -> bool:
@@ -153,13 +155,19 @@ def crash_of(error: BaseException) -> Crashed:
     """The report of an exception that has ended the run."""
     from .traceback_lines import traceback_lines  # A valid run does without it.
 
+    if isinstance(error, NodeError) and error.parts:
+        where, details = error.parts
+        return Crashed(error.node, where, "", traceback_lines(error), _with_line(details, error))
     return Crashed(error.node if isinstance(error, NodeError) else "", sentence_of(error), "", traceback_lines(error))
 
 
 def sentence_of(error: BaseException) -> str:
     """What went wrong, and the line that raised it."""
+    return _with_line("the code of the system called sys.exit" if isinstance(error, SystemExit) else str(error), error)
+
+
+def _with_line(text: str, error: BaseException) -> str:
     line = line_of(error)
-    text = "the code of the system called sys.exit" if isinstance(error, SystemExit) else str(error)
     return encodable(f"{text} ({line})" if line else text)
 
 

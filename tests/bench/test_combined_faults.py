@@ -6,8 +6,7 @@ from itertools import takewhile
 import pytest
 
 from splitbrain import Fault, Test, Trigger, UsageError, run
-from splitbrain.bench.driving.outline import outline_of
-from splitbrain.bench.driving.preparation import plan_of, resolve
+from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.nemesis.handwritten import require_sense
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -31,8 +30,7 @@ def effects_of(*faults):
 
 def seed_with(**wanted):
     """The first seed whose outline under the third planner has these values."""
-    model = resolve(Test(SLOW))[0].fault_model
-    outlines = ((seed, outline_of(Test(SLOW, seed=seed, planner=3), model)) for seed in range(200))
+    outlines = ((seed, plan_of(Test(SLOW, seed=seed, planner=3)).outline) for seed in range(200))
     return next(seed for seed, each in outlines if all(getattr(each, name) == wanted[name] for name in wanted))
 
 
@@ -59,7 +57,7 @@ def test_a_run_with_combined_faults_has_the_same_times_as_a_plain_plan():
     later = Fault(family="pause", on="one", at="10ms", lasts="10ms")
     chained = outage(Trigger(moment="return", follows=0, wait="20ms"))
     effects, result = effects_of(outage(), chained, restart("failover", "follower"), later)
-    plain = next(chosen(result, result.test.schedule)).schedule
+    plain = next(chosen(result)).schedule
     assert [(each.at, each.at + each.lasts) for each in plain] == [(each.started, each.stopped) for each in effects]
 
 
@@ -79,7 +77,7 @@ def test_mistakes_with_the_moments_of_an_outage_are_named(fault, complaint):
 
 
 def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
-    plans = [plan_of(Test(SLOW, seed=seed, planner=3)) for seed in range(40)]
+    plans = [plan_of(Test(SLOW, seed=seed, planner=3)).faults for seed in range(40)]
     for plan in plans:
         require_sense(plan, ("s1", "s2", "s3"), "plan")
     assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 4, 5, 6, 7}
@@ -89,32 +87,32 @@ def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
 
 def test_some_schedules_of_a_slow_system_are_in_slow_motion():
     def last_start(planner):
-        return max(each.begins for seed in range(40) for each in plan_of(Test(SLOW, seed=seed, planner=planner)))
+        return max(each.begins for seed in range(40) for each in plan_of(Test(SLOW, seed=seed, planner=planner)).faults)
 
     assert last_start(2) < 4 * SECOND < 6 * SECOND < last_start(3)
 
 
 def test_only_named_families_are_put_into_outages():
-    plans = [plan_of(Test(SLOW, seed=seed, faults="partition,pause")) for seed in range(20)]
+    plans = [plan_of(Test(SLOW, seed=seed, faults="partition,pause")).faults for seed in range(20)]
     assert {each.family for plan in plans for each in plan if each.in_outage} == {"partition", "pause"}
 
 
 def test_a_given_time_gets_one_plain_outage():
     for seed in range(10):
-        plan = plan_of(Test(SLOW, seed=seed, time="20s"))
+        plan = plan_of(Test(SLOW, seed=seed, time="20s")).faults
         assert (sum(each.outage for each in plan), sum(each.in_outage for each in plan)) == (1, 0)
 
 
 @pytest.mark.slow
 def test_a_database_gets_as_many_outages_as_from_the_second_planner():
     for seed in range(20):
-        old, new = (plan_of(Test("etcd", seed=seed, planner=planner)) for planner in (2, 3))
+        old, new = (plan_of(Test("etcd", seed=seed, planner=planner)).faults for planner in (2, 3))
         assert [each.family for each in new if each.outage] == [each.family for each in old if each.outage]
         assert [each for each in new if not (each.outage or each.in_outage)] == [e for e in old if not e.outage]
 
 
 def test_clocks_jump_as_far_as_the_tolerance_allows():
-    plans = [plan_of(Test(SLOW, seed=seed, faults="clock.jump")) for seed in range(20)]
+    plans = [plan_of(Test(SLOW, seed=seed, faults="clock.jump")).faults for seed in range(20)]
     steps = {each.delay for plan in plans for each in plan}
     assert min(steps) < SECOND < max(steps) == 600 * SECOND
 
@@ -122,7 +120,7 @@ def test_clocks_jump_as_far_as_the_tolerance_allows():
 def test_clients_write_again_only_after_the_last_absence():
     result = run(Test(SLOW, seed=seed_with(outages=4, writes_until=2), planner=3))
     record, operations = result.record, result.history.operations
-    _, second, *_ = (each.unit for each in plan_of(result.test) if each.outage)
+    _, second, *_ = (each.unit for each in plan_of(result.test).faults if each.outage)
     since = next(each.stopped for each in record.effects if each.unit == second)
     until = max(each.stopped for each in record.effects if each.started > record.healed_at)
     reads = list(takewhile(lambda each: each.f == "read", (each for each in operations if each.invoked > since)))

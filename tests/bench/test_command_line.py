@@ -548,7 +548,7 @@ def test_the_run_directory_holds_everything() -> None:
     assert place.is_symlink()
     names = {path.name for path in place.iterdir()} - {"nodes"}
     assert names == {
-        *("test.json", "history.jsonl", "faults.jsonl", "messages.jsonl", "results.json", "report.html"),
+        *("test.json", "plan.json", "history.jsonl", "faults.jsonl", "messages.jsonl", "results.json", "report.html"),
         "servers.json",
     }
     assert read_recorded(place).test.seed == 1
@@ -582,6 +582,10 @@ def test_replay_takes_the_plan_that_was_recorded(capsys: pytest.CaptureFixture[s
         out = capsys.readouterr().out
         assert "Same as recorded" in out
         assert "splitbrain replay runs/default/" in out
+    (recorded / "plan.json").write_text('{"format": 1, "faults": [{"family": "typhoon"}]}')
+    assert splitbrain("replay", recorded) == 254
+    assert "plan.json: not a plan as this version knows it" in capsys.readouterr().err
+    (recorded / "plan.json").unlink()
     (recorded / "faults.jsonl").write_text('{"fault": {"family": "typhoon"}}\n')
     assert splitbrain("replay", recorded) == 254
     assert "faults.jsonl: line 1 is no fault as this version knows it" in capsys.readouterr().err

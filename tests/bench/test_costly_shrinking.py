@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from splitbrain import RunResult, Test, run
-from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.shrinking import search, workers
 from splitbrain.bench.shrinking.cuts import clients_of_same_servers, excerpts
 from splitbrain.bench.shrinking.recorded import chosen
@@ -33,13 +32,13 @@ def stale() -> RunResult:
 
 @pytest.mark.slow
 def test_any_number_of_processes_finds_the_same_small_test(stale: RunResult, monkeypatch: pytest.MonkeyPatch) -> None:
-    alone = shrink(stale, plan_of(stale.test), cause)
+    alone = shrink(stale, cause)
     assert alone.result is not None
     assert (cause(alone.result), alone.minimal) == (cause(stale), True)
     assert len(alone.result.history) <= 10
     here: list[Test] = []
     monkeypatch.setattr(workers, "run", lambda test, budget: here.append(test) or run(test, budget=budget))
-    together = shrink(stale, plan_of(stale.test), cause, processes=3)
+    together = shrink(stale, cause, processes=3)
     assert together.result is not None
     assert (together.result.test, together.runs) == (alone.result.test, alone.runs)
     assert not here
@@ -53,7 +52,7 @@ def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale: RunRe
         raise KeyboardInterrupt
 
     before = tree(os.getpid())
-    shrunk = shrink(stale, plan_of(stale.test), cause, tell=tell, processes=2)
+    shrunk = shrink(stale, cause, tell=tell, processes=2)
     assert (shrunk.result, shrunk.interrupted, shrunk.minimal) == (told[0], True, False)
     assert {*tree(os.getpid())} <= {*before}
 
@@ -91,7 +90,7 @@ def test_an_error_in_a_trial_is_raised_in_the_search(monkeypatch: pytest.MonkeyP
 
 
 def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> None:
-    whole = next(chosen(stale, plan_of(stale.test)))
+    whole = next(chosen(stale))
     evidence = stale.verdicts[0].evidence[0].operations
     *_, from_start = cuts = list(excerpts(stale, whole))
     assert len(from_start.requests) < len(whole.requests)
@@ -102,7 +101,7 @@ def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> N
 
 
 def test_fewer_clients_ask_the_same_servers(stale: RunResult) -> None:
-    request = next(chosen(stale, plan_of(stale.test))).requests[0]
+    request = next(chosen(stale)).requests[0]
     requests = [replace(request, thread=thread) for thread in (4, 9, 13, 4)]
     test = Test("raft", seed=0, servers=3, clients=15, requests=requests)
     (fewer,) = clients_of_same_servers(replace(stale, test=test))

@@ -9,8 +9,8 @@ from splitbrain import ClientNode, Deployment, Fault, FaultModel, Message, Node,
 from splitbrain.bench.definition.generators import Repeat, Request
 from splitbrain.bench.definition.workload import Calls, Workload
 from splitbrain.bench.directories.directory import read_results
-from splitbrain.bench.driving.leaders import Leaders
-from splitbrain.bench.driving.writes import acknowledged_writes
+from splitbrain.bench.judging.leaders import Leaders
+from splitbrain.bench.judging.writes import acknowledged_writes
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models.registers import register
 from splitbrain.histories.event import Completion, Invocation

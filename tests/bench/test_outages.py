@@ -41,7 +41,7 @@ def test_the_default_faults_find_a_slow_takeover_without_roles():
 @pytest.mark.slow
 def test_a_system_that_never_takes_over_passes_its_outages():
     tests = [made("correct", seed) for seed in range(20)]
-    tests = [test for test in tests if any(fault.outage for fault in plan_of(test))]
+    tests = [test for test in tests if any(fault.outage for fault in plan_of(test).faults)]
     assert {run(test).record.grade for test in tests} == {"valid"}
 
 
@@ -109,7 +109,7 @@ def test_a_run_with_an_outage_replays(tmp_path):
 @pytest.mark.slow
 def test_an_outage_shrinks_to_a_plain_fault():
     result = run(made("stated", faults="partition", operations=40))
-    small = shrink(result, plan_of(result.test), lambda each: each.found_by).result.test
+    small = shrink(result, lambda each: each.found_by).result.test
     [fault] = small.schedule
     assert not fault.outage
     assert fault.lasts > 100 * SECOND

@@ -8,7 +8,6 @@ import pytest
 from explained_services import mapped, mistyped, renamed, stalled, threaded, unmapped, unsynced
 
 from splitbrain import ContractError, Fault, Request, System, Test, UsageError, run, service
-from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.checkers.checker import Budget
@@ -72,7 +71,7 @@ def test_a_typo_in_a_session_gets_its_traceback_and_is_not_shrunk(tmp_path: Path
     assert crash.traceback[-2].startswith(f"{line('the typo')} in request: return [op.key, op.value]")
     assert crash.traceback[-1].startswith('where op.key = "')
     assert crash.traceback[-2] in result.explain()
-    assert shrink(result, plan_of(result.test), cause).runs == 0
+    assert shrink(result, cause).runs == 0
 
 
 def test_the_events_before_a_crash_are_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,9 +2,9 @@
 
 import pytest
 
-from splitbrain.bench.driving.result import objection_to
 from splitbrain.bench.exits import of_grade, worst
 from splitbrain.bench.judging.grades import Observed, grade_history, grade_of
+from splitbrain.bench.judging.objections import objection_to_faults
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
@@ -36,7 +36,7 @@ VALID, INVALID, UNKNOWN = (verdict(validity) for validity in (Validity.VALID, Va
 
 
 def grade_run(history, verdicts, findings, liveness, plan, effects, healed_at=None) -> tuple[str, str]:
-    objection = objection_to(history, plan, effects, healed_at)
+    objection = objection_to_faults(history, plan, effects, healed_at)
     return grade_of(history, verdicts, Observed(findings, liveness, objection=objection))
 
 

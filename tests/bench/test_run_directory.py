@@ -12,8 +12,10 @@ from splitbrain.bench.directories.directory import Recorded, RunDirectory, find_
 from splitbrain.bench.run import run
 from splitbrain.bench.worlds.provenance import Provenance
 from splitbrain.errors import RunDirectoryError
+from splitbrain.nemesis.plan import Outline, Plan
 
 PING = Test(system="ping_pong", workload="ping", seed=1, operations=5)
+PLAN = Plan((), Outline(1))
 RECORDED = Recorded(test=PING, provenance=Provenance(splitbrain="0", python="3", commits={}, dependencies={}))
 
 
@@ -40,7 +42,7 @@ def test_a_run_in_real_time_gets_a_directory_of_its_own(tmp_path: Path, monkeypa
 
 def test_benches_at_once_never_share_a_directory(tmp_path: Path) -> None:
     with ThreadPoolExecutor(20) as pool:
-        taken = list(pool.map(lambda _: RunDirectory(tmp_path / "id", RECORDED), range(20)))
+        taken = list(pool.map(lambda _: RunDirectory(tmp_path / "id", RECORDED, PLAN), range(20)))
     assert {each.path.name for each in taken} == {"id", *(f"id-{number}" for number in range(2, 21))}
     for each in taken:
         each.journal.close()
@@ -73,7 +75,7 @@ def test_an_empty_directory_is_used_and_another_one_is_refused(tmp_path: Path) -
 
 
 def test_a_file_is_written_whole_or_not_at_all(tmp_path: Path) -> None:
-    place = RunDirectory(tmp_path / "id", RECORDED)
+    place = RunDirectory(tmp_path / "id", RECORDED, PLAN)
     place.write("results.json", "old")
 
     def full() -> Iterator[bytes]:
@@ -82,5 +84,5 @@ def test_a_file_is_written_whole_or_not_at_all(tmp_path: Path) -> None:
 
     with pytest.raises(RunDirectoryError, match=r"results.json: cannot be written: No space left"):
         place.write_bytes("results.json", full())
-    assert {path.name for path in place.path.iterdir()} == {"test.json", "history.jsonl", "results.json"}
+    assert {path.name for path in place.path.iterdir()} == {"test.json", "plan.json", "history.jsonl", "results.json"}
     assert (place.path / "results.json").read_text() == "old"

@@ -10,8 +10,7 @@ from splitbrain import Fault, Request, Test, Tolerance, Trigger, UsageError, run
 from splitbrain.bench.definition.generators import Context, Each, Update, Wait
 from splitbrain.bench.directories.directory import read_plan
 from splitbrain.bench.driving.liveness import Probes
-from splitbrain.bench.driving.outline import outline_of
-from splitbrain.bench.driving.preparation import plan_of, resolve
+from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.driving.rounds import Rounds
 from splitbrain.bench.run import Recording
 from splitbrain.bench.shrinking.recorded import chosen
@@ -29,8 +28,7 @@ BENCHMARKS = Path(__file__).parents[2] / "benchmarks"
 
 
 def seeds_with_scenarios(system, count):
-    model = resolve(Test(system))[0].fault_model
-    return [seed for seed in range(10 * count) if outline_of(Test(system, seed=seed), model).scenarios][:count]
+    return [seed for seed in range(10 * count) if plan_of(Test(system, seed=seed)).outline.scenarios][:count]
 
 
 def ask(generator, now, outcome=None, free=(0, 1, 2)):
@@ -54,7 +52,7 @@ def test_scenarios_make_sense_and_have_only_families_that_the_system_tolerates(t
     model = FaultModel({"server": tolerance}, liveness=None, note="", failover=failover, leaders=True)
     model = model.among(dict.fromkeys(SERVERS, "server"))
     for seed in range(8):
-        plan = scenarios(allowed(model), Target(model, SERVERS, True, 2 * SECOND), 5, 0, Random(seed))
+        plan, _ = scenarios(allowed(model), Target(model, SERVERS, True, 2 * SECOND), 5, 0, Random(seed))
         require_sense(plan, SERVERS, "plan")
         assert {each.family for each in plan} <= {*allowed(model)}
         assert sum(each.outage and not each.in_outage for each in plan) == 5
@@ -72,17 +70,21 @@ def test_scenarios_make_sense_and_have_only_families_that_the_system_tolerates(t
 )
 def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(options):
     for seed in range(5):
-        assert plan_of(Test(seed=seed, planner=4, **options)) == plan_of(Test(seed=seed, planner=3, **options))
+        assert (
+            plan_of(Test(seed=seed, planner=4, **options)).faults
+            == plan_of(Test(seed=seed, planner=3, **options)).faults
+        )
 
 
 @pytest.mark.slow
-def test_a_stored_run_replays_although_it_keeps_only_the_faults_that_began(tmp_path):
+def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_began(tmp_path):
     system, shorter = str(BENCHMARKS / "correct_services" / "viewstamped.py"), 0
     for seed in seeds_with_scenarios(system, 2):
         test = Test(system, seed=seed)
         first = run(test, tmp_path / str(seed))
+        (first.directory / "plan.json").unlink()
         stored = read_plan(first.directory)
-        shorter += len(stored) < len(plan_of(test))
+        shorter += len(stored) < len(plan_of(test).faults)
         assert run(test, recording=Recording(stored, "")).record.event_log == first.record.event_log
     assert shorter
 
@@ -151,7 +153,7 @@ def test_no_further_outage_repairs_a_system_that_is_stuck(planted):
     test = Test(planted("silent-peers-never-asked"), seed=3)
     result = run(test)
     assert result.found_by == ("liveness",)
-    outages = [each.unit for each in plan_of(test) if each.outage]
+    outages = [each.unit for each in plan_of(test).faults if each.outage]
     began = {each.unit for each in result.record.effects if each.started is not None}
     assert outages[-1] not in began
     assert len(result.history.operations) < 1000
@@ -174,7 +176,7 @@ def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(pla
 @pytest.mark.slow
 def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler(planted):
     test = Test(planted("snapshot-misses-last-record"), seed=1001)
-    fixed = next(chosen(run(test), plan_of(test)))
+    fixed = next(chosen(run(test)))
     assert run(fixed).found_by == ("linearizable",)
 
 
@@ -182,7 +184,7 @@ def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler(planted):
 def test_a_test_with_fixed_requests_gets_new_clients_where_the_run_got_them_at_a_failover(planted):
     test = Test(planted("restart-forgets-lease"), seed=1000)
     result = run(test)
-    fixed = next(chosen(result, plan_of(test)))
+    fixed = next(chosen(result))
     repeat = run(fixed)
     assert any(request.new_client for request in fixed.requests)
     assert repeat.found_by == result.found_by == ("linearizable",)

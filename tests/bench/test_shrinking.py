@@ -42,7 +42,7 @@ def smallest() -> dict[str, RunResult]:
     found = {}
     for name, bug in BUGS.items():
         result = run(Test(system=name, bug=bug, seed=SEEDS.get(name, 0), planner=1))
-        shrunk = shrink(result, plan_of(result.test), cause)
+        shrunk = shrink(result, cause)
         assert shrunk.result is not None
         assert cause(shrunk.result) == cause(result)
         found[name] = shrunk.result
@@ -116,10 +116,10 @@ def test_a_wait_ends_before_the_test_does() -> None:
 @pytest.mark.slow
 def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_small() -> None:
     result = run(Test(system="sharded", bug="serves-on", seed=2))
-    plan = plan_of(result.test)
+    plan = plan_of(result.test).faults
     assert isinstance(plan[-1].until, Trigger)
     assert plan[-1].until.follows not in {fault.unit for fault in plan}
-    shrunk = shrink(result, plan, cause)
+    shrunk = shrink(result, cause)
     assert shrunk.result is not None
     assert len(shrunk.result.history) <= 3
 
@@ -181,7 +181,7 @@ def test_a_crash_becomes_a_test_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(str(Path(__file__).parent))
     result = run(Test(system="faulty_systems:sometimes", seed=0))
     assert result.record.grade == "crashed"
-    small = shrink(result, plan_of(result.test), cause).result
+    small = shrink(result, cause).result
     assert small is not None
     assert len(small.history) < len(result.history)
     text = emitted(small)

@@ -10,6 +10,7 @@ from known_bugs import Attempt, benchmark, cell, home_of, search
 from splitbrain import Budget, History, Operation, Test
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.driving.preparation import deploy, families, resolve
+from splitbrain.bench.worlds.choice import kind_of
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Effect
 from splitbrain.support.units import SECOND
@@ -30,7 +31,7 @@ def test_a_bug_names_what_exists(bug):
     system, _ = resolve(test)
     assert {server.program, *server.beside} <= programs_of(system.database).keys()
     assert not test.schedule
-    assert families(test, system, deploy(system, test))
+    assert families(test, system, deploy(system, test), kind_of(system, test))
     assert bug.test.keys() <= {"workload", "options", "servers", "faults"}
     assert callable(getattr(symptoms, bug.symptom))
 

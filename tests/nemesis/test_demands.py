@@ -101,7 +101,7 @@ def run(system, seed=1, **options):
 
 def repeats(result):
     """The tests with fixed requests and faults, from which shrinking begins, that fail as the run did."""
-    return [test for test in chosen(result, plan_of(result.test)) if sb.run(test).found_by == result.found_by]
+    return [test for test in chosen(result) if sb.run(test).found_by == result.found_by]
 
 
 @pytest.fixture
@@ -178,7 +178,7 @@ def test_a_request_that_is_never_repeated_breaks_the_promise_of_retries():
 
 
 def test_a_promise_that_was_not_made_is_not_tested():
-    drawn = [fault for seed in range(20) for fault in plan_of(sb.Test(system=correct, seed=seed))]
+    drawn = [fault for seed in range(20) for fault in plan_of(sb.Test(system=correct, seed=seed)).faults]
     assert not [each for each in drawn if each.until_served or each.family in ("patient-clients", "old-messages")]
     for name in ("away", "patient-clients", "old-messages"):
         with pytest.raises(sb.UsageError, match=name):
@@ -197,7 +197,7 @@ def test_kills_find_the_wrong_order_of_writes_in_a_rare_compaction():
 
 def test_the_first_planner_draws_none_of_these_faults():
     for seed in range(10):
-        old, new = (plan_of(sb.Test(system="raft", seed=seed, planner=planner)) for planner in (1, 2))
+        old, new = (plan_of(sb.Test(system="raft", seed=seed, planner=planner)).faults for planner in (1, 2))
         assert any(fault.until_served for fault in new)
         assert not [each for each in old if each.after_heal or each.family in ("patient-clients", "old-messages")]
 

@@ -37,7 +37,7 @@ def test_links_by_role(on: str, links: str) -> None:
 
 def test_the_old_leader_hears_its_successor_last() -> None:
     test = Test(system="raft", seed=3, servers=3, faults="late-answers")
-    require_sense(plan_of(test), None, "the pattern")
+    require_sense(plan_of(test).faults, None, "the pattern")
     result = run(test)
     _, pause, timeout, answers, last, silence, _, next_pause, *_ = result.record.effects
     times = [answers.started, pause.started, pause.stopped, answers.stopped, last.stopped, silence.stopped]

@@ -11,7 +11,6 @@ import msgspec
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.injector import LeverInjector
-from splitbrain.support.units import SECOND
 
 from ..actions import Crashed, Reports
 from ..crash import cause_of, ending
@@ -225,4 +224,4 @@ class Router:
         said = cause_of(node.log)
         if not served:
             raise ContractError(f"{node.name} {ended} before it had answered {node.missing}: {said}")
-        self._reports.append(Crashed(node.name, f"{node.name} {ended} at {self.now / SECOND:.3f} s: {said}", excuse))
+        self._reports.append(Crashed(node.name, f"{node.name} {ended}", excuse, details=f": {said}"))

@@ -102,7 +102,7 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
         shape = weighted(PARTITIONS, random) if varied else "isolate"
         lasts = int(cluster.fault_time * random.uniform(0.75, 1.25))
         delay = int(random.uniform(*DELAY)) if family == "packets.delay" else 0
-        outage = first and test.planner > 1 and len(cluster.nodes) > 1 and not delay
+        outage = first and test.rules.has_outages and len(cluster.nodes) > 1 and not delay
         faults.append(
             Fault(
                 unit=unit,

@@ -247,7 +247,7 @@ def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -
 @pytest.mark.parametrize("name", ["loopback", "namespaces"])
 def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: str) -> None:
     tests = (Test(system="etcd", seed=seed, network=name, beyond_tolerance=True) for seed in range(30))
-    drawn = {fault.family for test in tests for fault in plan_of(test)}
+    drawn = {fault.family for test in tests for fault in plan_of(test).faults}
     assert {"kill", "pause"} <= drawn <= (OF_DATABASES | CARRIED[name]) - set(CLOCKS)
 
 

@@ -79,7 +79,7 @@ def clean(*before: str) -> tuple[int, str]:
 
 
 def families(file: str, **options: object) -> set[str]:
-    return {fault.family for fault in plan_of(Test(system=file, seed=1, **options))}
+    return {fault.family for fault in plan_of(Test(system=file, seed=1, **options)).faults}
 
 
 @pytest.fixture(autouse=True)

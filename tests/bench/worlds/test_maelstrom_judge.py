@@ -182,7 +182,7 @@ def test_settings_take_any_time_and_any_part() -> None:
     def test(**options: str) -> Test:
         return Test(system="maelstrom", workload="echo", seed=1, options=tuple(options.items()))
 
-    assert plan_of(test(settle="12.5s", latency="37ms", availability="0.95")) is not None
+    assert plan_of(test(settle="12.5s", latency="37ms", availability="0.95")).faults is not None
     for wrong in ({"settle": "soon"}, {"availability": "1.5"}, {"latency": "5"}):
         with pytest.raises(UsageError, match=next(iter(wrong))):
             plan_of(test(**wrong))
@@ -192,14 +192,16 @@ def test_settings_take_any_time_and_any_part() -> None:
     ("system", "families"), [("maelstrom", {"partition"}), ("maelstrom_restarts", {"partition", "kill", "pause"})]
 )
 def test_faults_are_those_of_maelstrom_unless_others_are_named(system: str, families: set[str]) -> None:
-    plans = [plan_of(Test(system=system, workload="lin_kv", seed=seed)) for seed in range(30)]
+    plans = [plan_of(Test(system=system, workload="lin_kv", seed=seed)).faults for seed in range(30)]
     faults = [fault for plan in plans for fault in plan]
     assert {fault.family for fault in faults} == families
     assert {fault.shape for fault in faults} <= {"isolate", "random-halves", "with-one", "majorities-ring", ""}
-    long = plan_of(Test(system=system, workload="lin_kv", seed=1, time=10_000 * SECOND))  # the end cuts off one only
+    long = plan_of(
+        Test(system=system, workload="lin_kv", seed=1, time=10_000 * SECOND)
+    ).faults  # the end cuts off one only
     assert mean(fault.lasts for fault in long) == pytest.approx(10 * SECOND, rel=0.1)
     assert all(len(plan) > 1 for plan in plans)
-    named = plan_of(Test(system=system, workload="lin_kv", seed=1, faults="messages.loss"))
+    named = plan_of(Test(system=system, workload="lin_kv", seed=1, faults="messages.loss")).faults
     assert {fault.family for fault in named} == {"messages.loss"}
 
 

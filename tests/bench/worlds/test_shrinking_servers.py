@@ -36,7 +36,7 @@ def simulated(variant: str, directory: str | None = None, faults: tuple[Fault, .
 
 def test_the_first_trial_repeats_the_run_although_it_has_no_warm_up() -> None:
     recorded = simulated("plain")
-    repeat = run(next(chosen(recorded, FAULTS)))
+    repeat = run(next(chosen(recorded)))
     assert len(repeat.history) > 20
     assert repeat.history.operations == recorded.history.operations[: len(repeat.history)]
 

@@ -103,7 +103,7 @@ def test_mistakes_in_a_cluster_file(text: str, message: str) -> None:
 
 
 def families(**options: Any) -> set[str]:
-    return {fault.family for fault in plan_of(Test(system="c.toml", seed=1, **options))}
+    return {fault.family for fault in plan_of(Test(system="c.toml", seed=1, **options)).faults}
 
 
 def test_only_faults_with_commands_are_planned() -> None:
@@ -151,7 +151,7 @@ def test_the_containers_of_a_compose_file_are_found_through_its_recipe(recipe: s
 
 def test_without_an_engine_a_cluster_file_has_no_faults_but_can_be_read() -> None:
     described("c.toml", f'client = "etcd"\nrecipe = "./absent/docker"\n{NODES}')
-    assert plan_of(Test(system="c.toml", seed=1, faults="none")) == ()
+    assert plan_of(Test(system="c.toml", seed=1, faults="none")).faults == ()
     with pytest.raises(UsageError, match=r"kill is refused: \./absent/docker cannot be run"):
         plan_of(Test(system="c.toml", seed=1, faults="kill"))
 

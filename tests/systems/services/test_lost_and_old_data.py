@@ -61,5 +61,7 @@ def test_without_a_promise_every_second_client_waits_longer_and_then_gives_up():
 
 def test_a_service_that_promises_retries_must_answer_patient_clients():
     record = played([Fault(family="patient-clients", at=0, lasts="9s")], system="promising", time="3s").record
-    assert [each.timeout for each in plan_of(Test("counting_service:promising", faults="patient-clients"))] == [0]
+    assert [each.timeout for each in plan_of(Test("counting_service:promising", faults="patient-clients")).faults] == [
+        0
+    ]
     assert "from before the heal got no answer" in record.liveness.sentence

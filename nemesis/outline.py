@@ -1,4 +1,4 @@
-"""The outline of a run: how it divides its time and its operations between outages and the schedule of other faults.
+"""Draws the outline of a run: how it divides its time and its operations between outages and other faults.
 
 Operations cost CPU time, and virtual time costs little. So a system with slow timers gets a longer run with the same
 number of operations. No one outline suits all bugs, so each seed draws one of these:
@@ -11,19 +11,18 @@ number of operations. No one outline suits all bugs, so each seed draws one of t
 The last style takes the place of the one before it, wherever the system and the world allow it.
 """
 
-from dataclasses import replace
 from typing import Final
 
-from splitbrain.nemesis.draws import log_uniform, weighted
-from splitbrain.nemesis.outages import QUICK, SHORTEST
-from splitbrain.nemesis.plan import Outline
-from splitbrain.nemesis.selection import NONE, SWARM
+from msgspec.structs import replace
+
 from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import stream
-from splitbrain.systems.system import FaultModel
 
-from ..definition.test import Test
-from ..worlds.choice import kind_of_test
+from .draws import log_uniform, weighted
+from .outages import QUICK, SHORTEST
+from .parameters import Parameters
+from .plan import Outline
+from .selection import NONE, SWARM
 
 STYLES: Final = {"episodes": 3, "slow motion": 1, "outages": 5}
 WITH_SCENARIOS: Final = {"episodes": 3, "slow motion": 1, "scenarios": 8}
@@ -39,28 +38,20 @@ STOPS_WRITING: Final = 1 / 4
 """The shares of runs in which clients only read after the heal, and already in the last two of several outages."""
 
 
-def outline_of(test: Test, model: FaultModel) -> Outline:
+def outline_of(test: Parameters) -> Outline:
     """The outline that the test's seed draws."""
-    probes_back_off = test.rules.probes_back_off and model.sockets
-    if test.planner < 3 or test.schedule or test.requests or test.faults == NONE:
-        return Outline(test.time, probes_back_off=probes_back_off)
+    if test.version < 3 or test.schedule or test.has_requests or test.faults == NONE:
+        return Outline(test.time)
     random = stream(test.seed, "nemesis", "outline")
-    scale = _time_scale(test, model)
+    model, scale = test.model, _time_scale(test)
     reads_first = random.random() < READS_FIRST
-    usual = Outline(
-        test.time,
-        scale,
-        for_schedule=0,
-        reads_first=reads_first,
-        backs_off=model.sockets,
-        probes_back_off=probes_back_off,
-    )
+    usual = Outline(test.time, scale, for_schedule=0, reads_first=reads_first, backs_off=model.sockets)
     if model.foreign or model.interval or model.failover is None or scale <= QUICK:
         return usual
     one = 1 if model.failover else 0
     if not test.open_ended:
         return replace(usual, outages=one, for_schedule=NAMED)
-    style = weighted(WITH_SCENARIOS if _allows_scenarios(test, model) else STYLES, random)
+    style = weighted(WITH_SCENARIOS if _allows_scenarios(test) else STYLES, random)
     if style == "scenarios":
         count = max(1, test.operations // PER_SCENARIO)
         return replace(usual, outages=count, scenarios=count, reads_first=True)
@@ -74,15 +65,17 @@ def outline_of(test: Test, model: FaultModel) -> Outline:
     return replace(usual, time=int((test.time + 2 * scale) * stretch), outages=one, stretch=stretch, for_schedule=MOST)
 
 
-def _allows_scenarios(test: Test, model: FaultModel) -> bool:
+def _allows_scenarios(test: Parameters) -> bool:
     """Scenarios choose their own families, and wait for events that only the simulator shows."""
-    if test.planner < 4 or test.faults != SWARM or test.servers < 2 or kind_of_test(test).inspect is None:
+    if test.version < 4 or test.faults != SWARM or test.servers < 2 or not test.is_inspected:
         return False
+    model = test.model
     return any(tolerance.cut for tolerance in model.groups.values()) and (not model.swarm or "partition" in model.swarm)
 
 
-def _time_scale(test: Test, model: FaultModel) -> int:
+def _time_scale(test: Parameters) -> int:
     """The failover time. A service without failovers shows its timers only by the timeout that its clients need."""
+    model = test.model
     if model.failover == 0:
         return test.timeout if model.sockets else QUICK
     return model.failover or max(SHORTEST, int(model.tempo * SECOND))

@@ -1,0 +1,42 @@
+"""The course of a fault phase: the part that decides by the state of the run when faults begin and end."""
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from splitbrain.nemesis.fault import Fault, Unit
+
+from ..worlds.actions import Action
+
+
+class Course(Protocol):
+    """`FaultPhase` begins the faults that have a time, and leaves the others to its course. Times are nanoseconds."""
+
+    @property
+    def warnings(self) -> Sequence[str]: ...
+
+    def begin(self, now: int) -> None:
+        """The fault phase begins."""
+
+    def end(self) -> None:
+        """The fault phase is over."""
+
+    def is_due(self, fault: Fault, now: int) -> None:
+        """The time of an outage has come. The course decides when it begins."""
+
+    def actions(self, now: int) -> list[Action]:
+        """The actions that are due."""
+
+    def wake(self, now: int, latest: int) -> int:
+        """When to call `actions` again, if nothing is reported before, and not after `latest`."""
+
+    def deadline(self, now: int) -> int:
+        """When the fault phase ends at the latest, as far as that is known by now."""
+
+    def began(self, unit: Unit, now: int) -> bool:
+        """A fault has begun. Returns whether the course decides when it ends."""
+
+    def failed_over(self, unit: int, now: int) -> None:
+        """Another server leads in place of the one that this unit has hit."""
+
+    def ended(self, unit: int, now: int) -> None:
+        """A fault has ended."""

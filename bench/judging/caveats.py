@@ -1,0 +1,60 @@
+"""The caveats of a run that passes: the things that it should have tested, and did not."""
+
+from splitbrain.reports.words import counted, duration
+from splitbrain.systems.database import Database
+
+from ..definition.catalogue import bundled
+from .measurement import Measurement, span_of
+
+
+def caveats_of(run: Measurement) -> str:
+    """The caveats as a part of the verdict's line; "" if there are none."""
+    return "" if run.is_chosen else "; ".join(filter(None, (_no_failover(run), _unanswered(run))))
+
+
+def _no_failover(run: Measurement) -> str:
+    test, model, tested = run.test, run.system.fault_model, run.tested
+    if test.probe is not None and tested.failovers == 0:
+        leader = ", ".join(run.leaders.at(run.end))
+        advice = (
+            f"to test a failover, let the command keep {leader} away for longer than the cluster takes to replace it"
+        )
+        return f"no failover before the heal: {advice}"
+    if _lacks_roles(run) and tested.episodes:
+        advice = "give the adapter `role` (a service: `leads`), or set `failover` to 0 if no server leads"
+        return f"no fault was aimed at a leader: {advice}"
+    if not tested.failover_missed or model.failover == 0:
+        return ""
+    if test.schedule:
+        advice = "let the faults of the plan last longer"
+    elif run.system.cluster is not None:
+        advice = "raise fault_time in the cluster file, and --time"
+    elif model.failover is None and not bundled(test.system):
+        advice = "state the system's `failover` time, and try other seeds (--seeds 20)"
+    elif test.open_ended or not model.foreign:
+        advice = "other seeds draw longer faults (--seeds 20)"
+    else:
+        advice = "leave out --time, so that the run waits for a failover"
+    longest = max((stop - start for start, stop in (span_of(each, run.end) for each in run.on_leaders)), default=0)
+    return f"no failover before the heal, although faults took the leader away for up to {duration(longest)}: {advice}"
+
+
+def _unanswered(run: Measurement) -> str:
+    """The caveat of a run with final requests that no client got an answer to."""
+    first = run.played.summary.first_final
+    final = () if first is None else run.played.history.operations[first:]
+    asked = {(each.f, each.key, each.input) for each in final}
+    unanswered = asked - {(each.f, each.key, each.input) for each in final if each.outcome == "ok"}
+    if not unanswered:
+        return ""
+    share = f"{len(unanswered):,} of {counted(len(asked), 'final request')}"
+    return f"{share} did not succeed, so a lost write may have gone unnoticed"
+
+
+def _lacks_roles(run: Measurement) -> bool:
+    """Whether the user's own adapter starts several servers, and does not say which of them leads."""
+    test, system = run.test, run.system
+    if system.database is None or system.cluster is not None or bundled(test.system) or test.schedule:
+        return False
+    tells_roles = type(system.database).role is not Database.role
+    return test.servers > 1 and system.fault_model.failover != 0 and not tells_roles

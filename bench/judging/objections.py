@@ -1,0 +1,166 @@
+"""The objections to a run whose checkers found nothing: the reasons why it is `vacuous` or `inert`, and no pass."""
+
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from itertools import takewhile
+from typing import Final
+
+from splitbrain.checkers.stats import ENOUGH
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.effects import inert
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.reports.fault_phase import PARTS, served
+from splitbrain.reports.record import Grade
+from splitbrain.reports.words import counted, duration
+from splitbrain.systems.database import READS
+
+from .fault_coverage import is_any_tested
+from .measurement import Measurement, span_of
+from .writes import acknowledged_writes
+
+UNTESTED: Final = (
+    "no fault was tested ({families}): no operation succeeded during one, and no earlier write was read after one; "
+    "try other seeds (--seeds 20)"
+)
+NO_SPLIT_BRAIN: Final = (
+    "no operation succeeded during a fault ({families}), so the partitions could not show a split brain; "
+    "try other seeds (--seeds 20)"
+)
+
+NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add", "enqueue"})
+"""A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
+
+
+def objection_to(run: Measurement) -> tuple[Grade, str] | None:
+    """The grade and the sentence of the first objection that holds; None if the run proves something."""
+    played = run.played
+    healed_at = played.summary.healed_at
+    if of_faults := objection_to_faults(played.history, played.faults, played.effects, healed_at):
+        return of_faults
+    if healed_at is None or run.is_chosen:
+        return None
+    return next(((grade, sentence) for grade, objection in OBJECTIONS if (sentence := objection(run))), None)
+
+
+def objection_to_faults(
+    history: History, plan: Sequence[Fault], effects: Sequence[Effect], healed_at: int | None = None
+) -> tuple[Grade, str] | None:
+    """The grade of a run whose faults had no effect, or left clients hardly served; None for any other run.
+
+    `healed_at` is when all faults were over (nanoseconds). This holds for chosen operations too.
+    """
+    if inert(plan, effects):
+        planned = "1 fault was planned, and it" if len(plan) == 1 else f"{len(plan)} faults were planned, and not one"
+        reason = next((f": {effect.downgraded}" for effect in effects if effect.downgraded), "")
+        return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
+    under_faults = served(history, effects, healed_at)
+    if under_faults is None or not under_faults.hardly:
+        return None
+    return "vacuous", (
+        f"hardly anything succeeded under faults: {sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,} "
+        f"operations, in {under_faults.parts} of {PARTS} equal slices of that time"
+    )
+
+
+def no_write(run: Measurement) -> str:
+    """No write was acknowledged before the heal, so no fault could have lost one."""
+    if run.tested.writes != 0:
+        return ""
+    if not run.writes:
+        return "no write was acknowledged: check that the system accepts writes, with --faults none"
+    before_heal = [each for each in run.operations if each.invoked < run.end]
+    asked, advice = counted(len(before_heal), "operation"), "give the run more --time"
+    if before_heal and all(each.outcome == "fail" for each in before_heal):
+        advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
+    return f"no write was acknowledged before the faults ended ({asked} until then): {advice}"
+
+
+def few_successes(run: Measurement) -> str:
+    """Less than a tenth of the operations succeeded before the heal."""
+    before = [each for each in run.operations if each.invoked < run.end]
+    succeeded = sum(each.outcome == "ok" for each in before)
+    if len(before) < ENOUGH or 10 * succeeded >= len(before):
+        return ""
+    advice = (
+        "try other seeds, fewer --faults, or a longer --timeout" if run.effective else "see the logs of the servers"
+    )
+    return f"only {succeeded:,} of {len(before):,} operations succeeded before the final requests: {advice}"
+
+
+def stopped_serving(run: Measurement) -> str:
+    """No operation succeeded after the heal. In a run without faults, the last operations before it count too."""
+    before = [each for each in run.operations if each.invoked < run.end]
+    last = run.operations[len(before) :] or (() if run.effective else before[-ENOUGH:])
+    if not last or any(each.outcome == "ok" for each in last):
+        return ""
+    unanswered = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(run.operations)))
+    advice = "see the logs of the servers"
+    if run.effective:
+        advice += "; if they need more time to recover, state `liveness`, or raise --timeout"
+    return f"the system stopped serving, and none of the last {counted(unanswered, 'operation')} succeeded: {advice}"
+
+
+def stopped_serving_one_kind(run: Measurement) -> str:
+    """The system has stopped serving one kind of operation, or one key.
+
+    The other operations would hide it: a store whose disk is full answers reads for ever.
+    """
+    unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
+    for each in run.operations:
+        is_served = each.outcome == "ok" or (each.outcome == "fail" and each.f not in NEVER_REFUSED)
+        for group in {(each.f, ""), (each.f, "" if each.key is None else f" on key {each.key}")}:
+            if is_served:
+                unserved.pop(group, None)
+            else:
+                unserved[group].append(each)
+    for (f, on_key), last in sorted(unserved.items(), key=lambda item: (-len(item[1]), item[0])):
+        if len(last) >= ENOUGH and (not run.effective or last[-1].invoked >= run.end):
+            return f"the system stopped serving {f}{on_key}: none of the last {len(last):,} succeeded; see its logs"
+    return ""
+
+
+def no_operation_under_faults(run: Measurement) -> str:
+    """All faults fell between the operations."""
+    if not run.effective or any(map(run.active.meets, run.operations)):
+        return ""
+    faults = f"{counted(len(run.effective), 'fault')} in {duration(run.active.length)}"
+    advice = "let faults last longer, or let clients send more operations (--rate)"
+    return f"no operation ran while a fault was active ({faults}): {advice}"
+
+
+def no_fault_tested(run: Measurement) -> str:
+    """See fault_coverage.py. The writes of the warm-up count, because a later read shows that they have survived."""
+    if not run.effective:
+        return ""
+    spans = [span_of(each, run.end) for each in run.effective]
+    # Service after the heal does not make up for faults under which clients were turned away.
+    if not run.active.turns_away(run.operations):
+        spans += [
+            (each.started or 0, each.stopped) for each in run.after_heal if each.count and each.stopped is not None
+        ]
+    operations = run.played.history.operations
+    succeeded = [each for each in operations if each.outcome == "ok"]
+    if is_any_tested(spans, succeeded, acknowledged_writes(operations, run.workload.checkers)):
+        return ""
+    return UNTESTED.format(families=run.tested.families)
+
+
+def no_chance_of_split_brain(run: Measurement) -> str:
+    """Several servers were partitioned, and turned all clients away meanwhile."""
+    could_split = "partition" in run.tested.episodes and run.test.servers > 1
+    if could_split and not run.tested.succeeded_during_faults and run.active.turns_away(run.operations):
+        return NO_SPLIT_BRAIN.format(families=run.tested.families)
+    return ""
+
+
+OBJECTIONS: Final[Sequence[tuple[Grade, Callable[[Measurement], str]]]] = (
+    ("vacuous", no_write),
+    ("vacuous", few_successes),
+    ("vacuous", stopped_serving),
+    ("vacuous", stopped_serving_one_kind),
+    ("inert", no_operation_under_faults),
+    ("vacuous", no_fault_tested),
+    ("vacuous", no_chance_of_split_brain),
+)
+"""Each function returns its sentence, or "" if it does not hold. The first one that holds decides."""

@@ -1,0 +1,57 @@
+"""The record of a run that has been driven to its end, and is now to be judged."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from splitbrain.histories.history import History
+from splitbrain.nemesis.fault import Effect, Fault, Unit
+from splitbrain.reports.record import Crash, Finding, Liveness
+
+from ..worlds.world import WorldRecord
+
+
+@dataclass(frozen=True, slots=True)
+class Summary:
+    """What a run did, apart from its history."""
+
+    operations: int
+    healed_at: int | None
+    ended_at: int
+    units: tuple[Unit, ...]
+    findings: tuple[Finding, ...]
+    liveness: Liveness
+    lost: tuple[str, ...] = ()
+    crashes: tuple[Crash, ...] = ()
+    waited: int = 0
+    """For how long faults waited until clients were served again (nanoseconds)."""
+    started_at: int = 0
+    warmed_at: int = 0  # the end of the warm-up, if there was one
+    due_at: Mapping[int, int] = field(default_factory=dict)
+    """When each fault with a time of its own was injected or armed. A warm-up and outages make that later."""
+    left: frozenset[int] = frozenset()
+    """The units that it did not come to, or whose moment never came."""
+    awaited: Mapping[int, int] = field(default_factory=dict)
+    """For each unit of `patient-clients`, the number of operations that outlasted their timeout."""
+    warnings: tuple[str, ...] = ()
+    first_final: int | None = None
+    """The number of the first operation of the final requests, if the run came to them."""
+
+
+@dataclass(frozen=True)
+class Played:
+    """The record of a driven run. `interrupted` says why it is incomplete, and is "" if it is complete."""
+
+    history: History
+    summary: Summary
+    faults: Sequence[Fault]
+    world: WorldRecord
+    interrupted: str = ""
+
+    @property
+    def effects(self) -> tuple[Effect, ...]:
+        """What each fault of the plan did, those that never fired included."""
+        by_unit = {effect.unit: effect for effect in self.world.effects}
+        by_unit |= {unit: replace(by_unit[unit], count=count) for unit, count in self.summary.awaited.items()}
+        return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)

@@ -1,0 +1,108 @@
+"""Draws the plan of a run from its seed: first the outline, then the schedule, the demands and the outages.
+
+Released seeds must go on giving their plans, so the versions of the planner differ here and in the modules that draw.
+"""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from msgspec import structs
+
+from splitbrain.systems.random_streams import derive, stream
+
+from .combinations import combined
+from .demands import demands
+from .fault import ANY_CLASS, Fault
+from .outages import MARGIN, Target, outages, slow_outages
+from .outline import outline_of
+from .parameters import Parameters
+from .plan import Outline, Plan
+from .scenarios import scenarios
+from .schedule import plan as schedule
+from .schedule import upgrades
+from .selection import NONE, SIMULATED, SWARM, demanded, parse
+
+
+def draw_plan(test: Parameters) -> Plan:
+    """The plan of a test. Raises UsageError if its faults do not exist, or are beyond the fault model."""
+    outline = outline_of(test)
+    plan = Plan(test.schedule, outline) if test.schedule else _drawn(test, outline)
+    if not test.has_upgrade or any(fault.family == "upgrade" for fault in plan.faults):
+        return plan
+    rolling = upgrades(test.names, test.expected, _next_unit(plan.faults), test.model.tempo)
+    return structs.replace(plan, faults=plan.faults + rolling)
+
+
+def plan_with(faults: tuple[Fault, ...], test: Parameters) -> Plan:
+    """The plan of a test with these faults in place of the drawn ones. Releases up to 0.5 stored only the faults."""
+    outline = outline_of(test)
+    return Plan(faults, outline, _drawn(test, outline).traffic if outline.scenarios else ())
+
+
+def _drawn(test: Parameters, outline: Outline) -> Plan:
+    faults = _schedule(test, outline)
+    model = test.model.among(test.groups)
+    names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    target = Target(model, test.names, test.tells_roles, outline.scale)
+    if not outline.scenarios:
+        return Plan(faults + _outages(test, outline, names, target, _next_unit(faults)), outline)
+    random = stream(test.seed, "nemesis", "outages")
+    further, traffic = scenarios((*names, *_demanded(test)), target, outline.scenarios, _next_unit(faults), random)
+    return Plan(faults + further, outline, traffic)
+
+
+def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
+    """The faults that have a time or a trigger of their own, and the demands after them."""
+    model = replace(test.model, tempo=test.model.tempo * outline.stretch)
+    duration = test.expected if outline.stretch == 1 else int(test.expected * outline.stretch)
+    faults = schedule(
+        NONE if outline.scenarios else test.faults,
+        model=model,
+        groups=test.groups,
+        # A service handles all kinds of packets, but sends only some.
+        messages=(ANY_CLASS,) if test.is_service and test.version > 1 else test.messages,
+        duration=duration,
+        random=stream(test.seed, "nemesis", "plan"),
+        beyond_tolerance=test.beyond_tolerance,
+        version=test.version,
+    )
+    names = _demanded(test)
+    if outline.scenarios:  # They place such kills themselves.
+        names = [name for name in names if name != "between-writes"]
+    return faults + demands(
+        names,
+        faults,
+        model=model,
+        groups=test.groups,
+        duration=duration,
+        root=derive(test.seed, "nemesis", "demands"),
+        swarm=test.faults == SWARM,
+        overtime=(outline.outages or 0) * MARGIN * outline.scale,
+    )
+
+
+def _demanded(test: Parameters) -> Collection[str]:
+    """The families and patterns that may be added to the test's schedule, in its world."""
+    if test.faults == SWARM and test.version == 1:
+        return ()
+    names = demanded(test.faults, test.model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
+    return [name for name in names if name not in SIMULATED or test.is_inspected]
+
+
+def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: Target, first: int) -> tuple[Fault, ...]:
+    """The faults that wait for a failover, and those that combine with them, numbered from `first`."""
+    if test.version == 1:
+        return ()
+    random = stream(test.seed, "nemesis", "outages")
+    if outline.outages is None:
+        drawn = outages(names, target, swarm=test.faults == SWARM, first=first, duration=test.expected, random=random)
+    else:
+        drawn = slow_outages(names, target, outline.outages, first, random)
+    # Further faults delay the failover, for which a given --time has no room. With an `interval`, faults come singly.
+    if not drawn or test.version == 2 or not test.open_ended or target.model.interval:
+        return drawn
+    return combined(drawn, (*names, *_demanded(test)), target, stream(test.seed, "nemesis", "combinations"))
+
+
+def _next_unit(faults: Sequence[Fault]) -> int:
+    return 1 + max((fault.unit for fault in faults), default=-1)
