@@ -22,7 +22,7 @@ from splitbrain.reports.server_record import ServerRecord
 from splitbrain.support.interrupts import PRESSES
 
 from .directories.directory import HISTORY, REPORT, RESULTS, Recorded, Results, RunDirectory
-from .directories.names import COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
+from .directories.names import CALLS, COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
 from .driving.replay_command import replay_command
 from .exits import of_grade
 from .judging.played import Played
@@ -162,6 +162,8 @@ class Keeper:
             if servers is not None:
                 self._write(lambda place: place.write_lines(SERVERS, [servers]))
             self._write(lambda place: place.write_logs(world.logs))
+            if calls := world.trace.calls():
+                self._write(lambda place: place.write_bytes(CALLS, [calls]))
             if compressed:
                 self._write(lambda place: place.write_bytes(COMPRESSED_EVENTS, compressed))
             else:

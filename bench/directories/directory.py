@@ -7,6 +7,7 @@ runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and
     history.jsonl               what happened, written while it happens
     faults.jsonl                the faults that the run came to, with their targets and effects
     messages.jsonl              every event of the simulation; messages.jsonl.gz if there are more than 100,000
+    calls.gz                    the system calls of traced programs, which `replay` compares
     servers.json                the server of each operation, roles over time, log lines with times
     nodes/<node>.log            what nodes logged
     data/<node>/                what a program had in its directory in the end, where it was asked for

@@ -59,7 +59,7 @@ def test_a_failure_from_python_replays_on_the_command_line(
     assert (result.grade, result.record.again) == ("invalid", "replays it exactly")
     assert "--network" not in result.record.command
     sys.path.insert(0, str(tmp_path))  # workers look for their modules in other places now
-    monkeypatch.setattr(rerun, "repeats", lambda *_: pytest.fail("a replay that is equal needs no further repeat"))
+    monkeypatch.setattr(rerun, "repeat_differences", lambda *_: pytest.fail("a replay needs no further repeat"))
     assert command(["replay", str(result.directory)]) == 1
     printed = capsys.readouterr().out
     assert "the event logs are equal" in printed
