@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields
 from decimal import Decimal
 from pathlib import Path
@@ -178,12 +178,21 @@ def _call(part: Part, before: str = "", without: str = "") -> Code:
         defaults = part.__struct_defaults__
         usual = dict(zip(part.__struct_fields__[-len(defaults) :], defaults, strict=True))
         places = 0
+    if isinstance(part, Fault) and not _is_long(part):
+        return Bracketed(f"{before}Fault(", tuple(_in_nanoseconds(values, usual)), ")")
     written = [
         _value(name, value) if place < places else _named(name, value)
         for place, (name, value) in enumerate(values.items())
         if name != without and (place < places or name not in usual or value != usual[name])
     ]
     return Bracketed(f"{before}{type(part).__name__}(", tuple(written), ")")
+
+
+def _in_nanoseconds(values: Mapping[str, object], usual: Mapping[str, object]) -> Iterator[Code]:
+    """The arguments of a fault with a very short time. Beside times with units, it would count as a mistake."""
+    for name, value in values.items():
+        if name not in usual or value != usual[name]:
+            yield _quoted(value, f"{name}=")
 
 
 def _named(name: str, value: object) -> Code:
