@@ -24,6 +24,8 @@ class Flag(Enum):
     DATA = b"D"
     FIN = b"F"
     RST = b"R"
+    ACK = b"K"
+    PROBE = b"P"
 
 
 class Connection(NamedTuple):
@@ -41,6 +43,9 @@ class Receiver(Hashable, Protocol):
     """When the latest packet for it arrives. No packet overtakes another."""
 
     connection: Connection
+    is_closed: bool
+    has_gap: bool
+    """Whether a packet for it is lost for good, so that it must take no later data."""
 
     def receive(self, flag: Flag, data: bytes) -> None: ...
 
@@ -52,8 +57,9 @@ class Packet(NamedTuple):
     sent: int = 0
 
     @property
-    def is_handshake(self) -> bool:
-        return self.flag in (Flag.SYN, Flag.SYN_ACK)
+    def is_control(self) -> bool:
+        """Whether it is no part of the stream that the program reads."""
+        return self.flag in (Flag.SYN, Flag.SYN_ACK, Flag.ACK)
 
 
 class Wire(Link):
@@ -76,8 +82,19 @@ class Wire(Link):
         self._note = note
         self._kept: list[Packet] = []
         """The packets that are due, and that a cut or a hold keeps back. The oldest is the first."""
+        self._has_power = True
+        """Whether the receiving machine has power."""
         self._paces = False
         """Whether a release is planned, for the next bytes at the pace that follows a hold."""
+
+    @property
+    def is_blocked(self) -> bool:
+        return bool(self.cuts) or not self._has_power
+
+    def set_power(self, has_power: bool) -> None:
+        """Packets for a machine without power wait as in a cut, because their sender would repeat them."""
+        self._has_power = has_power
+        self._timers.call(0, self._release)
 
     def disturb(self, fault: Fault, random: Random) -> None:
         super().disturb(fault, random)
@@ -88,13 +105,16 @@ class Wire(Link):
         super().mend(unit, now)
         self._timers.call(0, self._release)
 
-    def lose_unsent(self) -> None:
-        """The sender has lost power. The data that waited in its buffers for the end of a cut is gone.
-
-        The receiver gets a reset in place of that data, and so it takes nothing that follows the gap.
-        """
-        if self.cuts:
-            self._kept = [Packet(packet.receiver, Flag.RST) if packet.data else packet for packet in self._kept]
+    def lose_unsent(self, receiver: Receiver | None = None) -> None:
+        """Lose the data that waits in the sender's buffers until the wire is open: all, or that for one receiver."""
+        if not self.is_blocked:
+            return
+        packets, self._kept = self._kept, []
+        for packet in packets:
+            if packet.is_control or receiver not in (None, packet.receiver):
+                self._kept.append(packet)
+            else:
+                packet.receiver.has_gap = True
 
     def send(self, packet: Packet, sent: int) -> None:
         """Carry a packet of a connection, which leaves at the time `sent`."""
@@ -108,7 +128,7 @@ class Wire(Link):
         """Carry a datagram, which leaves at the time `sent`. `deliver` is called when it arrives, unless it is lost."""
 
         def arrive() -> None:
-            if not self.stops():
+            if not self.stops() and self._has_power:
                 self._note(datagram)
                 deliver()
 
@@ -119,22 +139,22 @@ class Wire(Link):
         return 0 if self._latencies is None else int(self._latencies.uniform(FASTEST, SLOWEST))
 
     def _arrive(self, packet: Packet) -> None:
-        if not (self.cuts or self._kept) and self.valve.idle(self._timers.now):
+        if not (self.is_blocked or self._kept) and self.valve.idle(self._timers.now):
             self._deliver(packet)
             return
         self._kept.append(packet)
-        if not packet.is_handshake:
+        if not packet.is_control:
             self.valve.count(packet.receiver)
         if not self.stops() and not self._is_held(packet):
             self._release()
 
     def _is_held(self, packet: Packet) -> bool:
         """A hold lets handshakes pass, as in real time."""
-        return not packet.is_handshake and (self._paces or self.valve.holds(packet.receiver))
+        return not packet.is_control and (self._paces or self.valve.holds(packet.receiver))
 
     def _release(self) -> None:
         """Deliver the packets that no fault keeps back any more, the oldest first."""
-        if self.cuts:
+        if self.is_blocked:
             return
         packets, self._kept = self._kept, []
         for packet in packets:
@@ -161,6 +181,6 @@ class Wire(Link):
 
     def _deliver(self, packet: Packet) -> None:
         self._note(packet.flag.value + packet.data)
-        if self._carried is not None and packet.data:
+        if self._carried is not None and packet.data and not packet.receiver.is_closed:
             self._carried(packet)
         packet.receiver.receive(packet.flag, packet.data)

@@ -37,6 +37,10 @@ def attempt(word, action):
     try: action(); say(word)
     except OSError as error: say(type(error).__name__)
 def echo(end): end.sendall(b"x"); end.recv(1)
+def user_timeout(end, milliseconds): end.setsockopt(6, socket.TCP_USER_TIMEOUT, milliseconds)
+def keep_alive(end, *values):
+    end.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for name, value in enumerate(values, socket.TCP_KEEPIDLE): end.setsockopt(6, name, value)
 """
 ECHO = """
 def serve(end):
@@ -74,6 +78,10 @@ class Pair:
             pass
         return [json.loads(line) for line in (self.folder / "client").read_text().splitlines()]
 
+    def cut_power(self) -> None:
+        self.machines["server"].kill()
+        self.relay.cut_power("server")
+
     def disturb(self, family: Family, **amounts: Any) -> None:
         self.relay.disturb("client", "server", Fault(unit=0, family=family, at=0, lasts=1, **amounts))
 
@@ -105,16 +113,85 @@ def test_a_cut_keeps_back_data_and_handshakes_until_it_is_mended(pair: Pair) -> 
     assert pair.relay.take_counts() == {1: 1, 3: 1}
 
 
-@pytest.mark.parametrize(("loses_power", "word"), [("server", "ConnectionResetError"), ("client", "echoed")])
-def test_data_behind_a_cut_is_lost_with_the_power_of_its_sender(pair: Pair, loses_power: str, word: str) -> None:
+def test_data_behind_a_cut_is_lost_with_the_power_of_its_sender(pair: Pair) -> None:
     pair.start("client", "at(0.5); end = dial(); at(1.5); attempt('echoed', lambda: echo(end))")
     pair.run(1)
     pair.relay.cut("server", "client", 0)
     pair.run(2)
-    pair.relay.lose_unsent(loses_power)
+    pair.cut_power()
     pair.run(3)
     pair.relay.mend("server", "client", 0)
-    assert pair.run(4) == [[word, 3]]
+    pair.run(4)
+    pair.relay.restore_power("server")
+    assert pair.run(5) == [["ConnectionResetError", 4]]
+
+
+@pytest.mark.parametrize(
+    ("action", "said"),
+    [
+        ("end.recv(1)", []),
+        ("echo(end)", [["ConnectionResetError", 10]]),
+        ("at(20) or echo(end)", [["ConnectionResetError", 20]]),
+        ("dial()", [["ConnectionRefusedError", 10]]),
+        ("keep_alive(end, 3, 1, 2) or end.recv(1)", [["TimeoutError", 5.5]]),
+        ("keep_alive(end, 30, 1, 2) or end.recv(1)", [["ConnectionResetError", 30.5]]),
+    ],
+)
+def test_a_machine_without_power_is_silent(pair: Pair, action: str, said: list[Any]) -> None:
+    pair.start("client", f"at(0.5); end = dial(); echo(end); at(1.5); attempt('done', lambda: {action})")
+    pair.run(1)
+    pair.cut_power()
+    pair.run(10)
+    pair.relay.restore_power("server")
+    assert pair.run(10_000) == said
+
+
+@pytest.mark.parametrize(
+    ("options", "action", "second"),
+    [
+        ("pass", "echo(end)", 926.1),
+        ("keep_alive(end, 1, 1, 1)", "echo(end)", 926.1),  # it rests while data is under way
+        ("keep_alive(end, 2, 3, 4)", "end.recv(1)", 14.5),
+        ("user_timeout(end, 3000)", "echo(end)", 4.5),
+        ("user_timeout(end, 3000)", "end.sendall(bytes(10_000_000))", 4.5),
+        ("user_timeout(end, 4500); keep_alive(end, 2, 1, 1)", "end.recv(1)", 5.5),
+        ("end = socket.socket(); user_timeout(end, 3000)", "end.connect(SERVER)", 4.5),
+        ("end = socket.socket(); end.setsockopt(6, socket.TCP_SYNCNT, 2)", "end.connect(SERVER)", 8.5),
+    ],
+)
+@pytest.mark.parametrize("direction", [("client", "server"), ("server", "client")])
+def test_a_connection_under_a_cut_times_out(
+    pair: Pair, options: str, action: str, second: float, direction: tuple[str, str]
+) -> None:
+    pair.start("client", f"at(0.5); end = dial(); {options}; at(1.5); attempt('done', lambda: {action})")
+    pair.run(1)
+    pair.relay.cut(*direction, 0)
+    assert pair.run(1000) == [["TimeoutError", second]]
+
+
+def test_keep_alive_outlasts_a_short_cut_and_a_paused_peer(pair: Pair) -> None:
+    options = "keep_alive(end, 1, 1, 3); user_timeout(end, 4000)"
+    pair.start("client", f"at(0.5); end = dial(); {options}; at(20); attempt('echoed', lambda: echo(end))")
+    pair.run(1)
+    pair.machines["server"].pause()
+    pair.relay.cut("client", "server", 0)
+    pair.run(3)
+    pair.relay.mend("client", "server", 0)
+    pair.run(30)
+    pair.machines["server"].resume()
+    assert pair.run(31) == [["echoed", 30]]
+
+
+@pytest.mark.parametrize(("has_power", "second", "word"), [(True, 3, "OSError"), (True, 63, "in"), (False, 3, "in")])
+def test_a_killed_server_s_port_is_in_use_for_a_minute(pair: Pair, has_power: bool, second: int, word: str) -> None:
+    pair.start("client", "at(0.5); end = dial(); end.recv(1)")
+    pair.run(1)
+    pair.machines["server"].kill() if has_power else pair.cut_power()
+    pair.relay.collect(pair.simulation.now, pair.machines["server"].wake)
+    pair.run(second)
+    pair.start("server", "attempt('in', lambda: socket.socket().bind(SERVER))")
+    pair.run(second + 1)
+    assert json.loads((pair.folder / "server").read_text())[0] == word
 
 
 def test_a_story_names_the_bytes_that_a_hold_has_kept_back(pair: Pair) -> None:

@@ -169,9 +169,9 @@ def test_a_thread_that_spins_on_memory_is_interrupted_and_named(probe: str, tmp_
 
 @pytest.mark.slow
 def test_a_thread_that_blocks_in_the_kernel_is_interrupted_and_named(probe: str, tmp_path: Path) -> None:
-    ended = traced(tmp_path, probe, "named pipe")
-    assert (ended.output, ended.forced) == ("opened\n", True)
-    assert ended.remarks[0].startswith("blocked in system call openat, which is not simulated")
+    ended = traced(tmp_path, probe, "message queue")
+    assert (ended.output, ended.forced) == ("received\n", True)
+    assert ended.remarks[0].startswith("blocked in system call msgrcv, which is not simulated")
 
 
 def test_input_and_output_may_be_larger_than_a_pipe(tmp_path: Path) -> None:

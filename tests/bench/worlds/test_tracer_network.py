@@ -19,9 +19,14 @@ pytestmark = needs_tracer
 
 ADDRESS, LOOPBACK = "198.19.7.1", "127.0.0.1"
 PYTHON = (sys.executable, "-IS", "-u")
-ANYWHERE = ("addresses", "options", "refused", "half_closed", "closed_unread", "large", "many", "datagrams")
-ACROSS_THE_BENCH = ("written_after_reset", "written_after_close")
-"""Within one node, the first write to a connection that has ended gets EPIPE already."""
+CASES = (
+    *("addresses", "options", "wrong_options", "states", "large", "many", "datagrams", "datagrams_to_any_address"),
+    *("refused", "connected_after_refusal", "connected_without_blocking", "fast_open"),
+    *("sent_with_address", "sent_without_connection", "wait_for_all", "wait_for_all_until_timeout", "low_water"),
+    *("half_closed", "closed_unread", "closed_with_reset", "written_after_reset", "written_after_close"),
+    *("reading_shut_down", "listener_shut_down", "port_of_closed_connection", "shared_port", "listeners_at_one_port"),
+    *("wrong_end_of_pipe", "named_pipe"),
+)
 
 
 class Host:
@@ -59,7 +64,7 @@ def host(tmp_path: Path) -> Iterator[Host]:
 
 @pytest.mark.parametrize(
     ("case", "address"),
-    [*((case, LOOPBACK) for case in ANYWHERE), *((case, ADDRESS) for case in (*ANYWHERE, *ACROSS_THE_BENCH))],
+    [("addresses", LOOPBACK), ("datagrams", LOOPBACK), *((case, ADDRESS) for case in CASES)],
 )
 def test_sockets_behave_as_on_linux(case: str, address: str, host: Host) -> None:
     program = (*PYTHON, str(PROGRAMS / "sockets.py"), case)

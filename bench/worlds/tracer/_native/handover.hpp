@@ -1,5 +1,5 @@
 // Hands connections and datagrams over to the bench, which carries them between machines in virtual time.
-// They go to the socket from which the requests come, each with descriptors for the bench.
+// They go to the socket from which the requests come. ../relay.py is the other side.
 #pragma once
 #include <sys/socket.h>
 
@@ -14,9 +14,17 @@ struct [[gnu::packed]] Place {
 };
 
 struct [[gnu::packed]] Handover {
-    uint32_t host;  // the machine from which it comes
+    enum Kind : char {
+        connection = 'C',  // with the two sockets that the bench joins
+        datagram = 'D',    // followed by a packet of IP
+        options = 'O',     // followed by the options of some ends of connections
+        question = 'Q',    // whether a connection still uses the port `own_port`; with a pipe for the answer
+    } kind;
+    uint32_t host = 0;  // the machine from which it comes
+    uint16_t own_port = 0;
     Place to;
-    uint32_t size;  // of a connection's filler, or of the datagram that follows
+    uint32_t end = 0;   // the number of a connection's dialling end; the other end has the next number
+    uint32_t size = 0;  // of a connection's filler, or of the bytes that follow
 };
 
 // The kernel's default. It is set for each socket, because machines differ in it, and runs would differ with it.
@@ -44,15 +52,16 @@ inline bool awaits_bench(Thread& thread) {
     return true;
 }
 
-inline void hand_over(Node& node, Handover handover, std::vector<int> descriptors, std::string datagram = "") {
+inline void hand_over(Node& node, Handover handover, std::vector<int> descriptors, std::string bytes = "") {
     size_t size = descriptors.size() * sizeof(int);
+    if (!bytes.empty()) handover.size = bytes.size();
     alignas(cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))]{};
-    iovec parts[] = {{&handover, sizeof handover}, {datagram.data(), datagram.size()}};
+    iovec parts[] = {{&handover, sizeof handover}, {bytes.data(), bytes.size()}};
     msghdr message{nullptr, 0, parts, std::size(parts), control, CMSG_SPACE(size)};
     *CMSG_FIRSTHDR(&message) = {CMSG_LEN(size), SOL_SOCKET, SCM_RIGHTS};
-    std::memcpy(CMSG_DATA(CMSG_FIRSTHDR(&message)), descriptors.data(), size);
+    std::copy(descriptors.begin(), descriptors.end(), reinterpret_cast<int*>(CMSG_DATA(CMSG_FIRSTHDR(&message))));
     check(sendmsg(STDIN_FILENO, &message, MSG_DONTWAIT), "the bench cannot be given a connection or a datagram");
-    note_sent(node, datagram.size());
+    note_sent(node, bytes.size());
 }
 
 }  // namespace tracer

@@ -25,4 +25,9 @@ inline int64_t inject(Thread& thread, Word instruction, Word call, std::initiali
     return registers.rax;
 }
 
+// The same for a thread whose own call has been carried out. The caller has then to answer or to repeat that call.
+inline int64_t inject_after_call(Thread& thread, Word call, std::initializer_list<Word> arguments) {
+    return inject(thread, thread.registers.rip - call_length, call, arguments);
+}
+
 }  // namespace tracer

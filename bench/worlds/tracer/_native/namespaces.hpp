@@ -69,20 +69,6 @@ inline void raise_loopback() {
     check(ioctl(*any, SIOCSIFFLAGS, &loopback), problem);
 }
 
-// Gives the loopback all addresses that machines may have, 198.18.0.0/15, so that sockets of UDP can be bound to them.
-// It loses that of IPv6, which programs would else find and try.
-inline void prepare_network() {
-    constexpr auto problem = "this machine or container forbids addresses in a namespace";
-    Descriptor any(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), problem));
-    for (auto [request, text] : {std::pair{SIOCSIFADDR, "198.19.255.254"}, {SIOCSIFNETMASK, "255.254.0.0"}}) {
-        ifreq machines{{"lo:1"}, {}};
-        sockaddr_in address{AF_INET, 0, {inet_addr(text)}};
-        std::memcpy(&machines.ifr_addr, &address, sizeof address);
-        check(ioctl(*any, request, &machines), problem);
-    }
-    write_file("/proc/sys/net/ipv6/conf/lo/disable_ipv6", "1");
-}
-
 inline void isolate() {
     unshare_namespaces();
     become_first_process();

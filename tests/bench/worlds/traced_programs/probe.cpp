@@ -10,6 +10,7 @@
 #include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/msg.h>
 #include <sys/select.h>
 #include <sys/sendfile.h>
 #include <sys/signalfd.h>
@@ -195,10 +196,11 @@ static std::map<std::string, void (*)()> cases = {
         flock(open("lock", O_CREAT | O_RDWR, 0600), LOCK_EX);
         handle(SIGALRM), alarm(1), say("locked", flock(open("lock", O_RDWR), LOCK_EX));
     }},
-    {"named pipe", [] {
-        mkfifo("pipe", 0600);
-        in_thread([] { sleep(1), open("pipe", O_RDWR); });
-        open("pipe", O_RDONLY), puts("opened");
+    {"message queue", [] {
+        static int queue = msgget(IPC_PRIVATE, 0600);
+        static long message = 1;
+        in_thread([] { sleep(1), msgsnd(queue, &message, 0, 0); });
+        msgrcv(queue, block, 0, 0, 0), puts("received");
     }},
     {"splice", [] {
         int pair[2], file = open("file", O_CREAT | O_RDWR, 0600);

@@ -1,19 +1,25 @@
 """Each case uses sockets as a client and a server would, and prints what it has seen. The argument names the case.
 
-The server listens at the address in the second argument. If that is not on the loopback, clients are bound to it
-first, which makes their connections lead through the bench.
+The server listens at the address in the second argument.
 """
 
 import errno
+import fcntl
 import os
 import select
+import signal
 import socket
+import struct
 import sys
+import tempfile
+import threading
 import time
 from collections.abc import Callable
+from functools import partial
+from itertools import product
 
 ADDRESS = sys.argv[2]
-SOURCE = None if ADDRESS.startswith("127.") else (ADDRESS, 0)
+TCP, SOCKET = socket.IPPROTO_TCP, socket.SOL_SOCKET
 
 
 def say(what: str, action: Callable[[], object]) -> None:
@@ -25,7 +31,7 @@ def say(what: str, action: Callable[[], object]) -> None:
 
 def pair() -> tuple[socket.socket, socket.socket]:
     with socket.create_server((ADDRESS, 0)) as listener:
-        client = socket.create_connection(listener.getsockname(), source_address=SOURCE)
+        client = socket.create_connection(listener.getsockname())
         return client, listener.accept()[0]
 
 
@@ -37,6 +43,30 @@ def unused_place() -> tuple[str, int]:
 
 def settle() -> None:
     time.sleep(0.05)
+
+
+def later(*steps: Callable[[], object]) -> None:
+    """Take the steps in another thread, with a pause before each."""
+    threading.Thread(target=lambda: [(settle(), step()) for step in steps]).start()  # type: ignore[func-returns-value]
+
+
+def events(end: socket.socket) -> list[str]:
+    with select.epoll() as poll:
+        poll.register(end, select.EPOLLIN | select.EPOLLOUT | select.EPOLLRDHUP)
+        found = sum(mask for _, mask in poll.poll(0))
+    return [name for name in ("IN", "OUT", "RDHUP", "HUP", "ERR") if found & getattr(select, "EPOLL" + name)]
+
+
+def state(end: socket.socket) -> int:
+    return end.getsockopt(TCP, socket.TCP_INFO, 8)[0]
+
+
+def bound(place: tuple[str, int], *options: int) -> socket.socket:
+    end = socket.socket()
+    for option in options:
+        end.setsockopt(SOCKET, option, 1)
+    end.bind(place)
+    return end
 
 
 def addresses() -> None:
@@ -59,7 +89,7 @@ def options() -> None:
         listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 15)
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 10_000)
-        with socket.create_connection(listener.getsockname(), source_address=SOURCE):
+        with socket.create_connection(listener.getsockname()):
             server, _ = listener.accept()
     print([server.getsockopt(socket.IPPROTO_TCP, name) for name in (socket.TCP_NODELAY, socket.TCP_KEEPIDLE)])
     names = (socket.SO_KEEPALIVE, socket.SO_SNDBUF, socket.SO_TYPE, socket.SO_PROTOCOL, socket.SO_ERROR)
@@ -67,7 +97,7 @@ def options() -> None:
 
 
 def refused() -> None:
-    say("blocking", lambda: socket.create_connection(unused_place(), source_address=SOURCE))
+    say("blocking", lambda: socket.create_connection(unused_place()))
     client = socket.socket()
     client.setblocking(False)
     print(errno.errorcode[client.connect_ex(unused_place())])
@@ -110,6 +140,7 @@ def written_after_close() -> None:
     client, server = pair()
     server.close()
     say("read", lambda: client.recv(1))
+    print(events(client))
     say("write", lambda: client.send(b"x"))
     settle()
     say("write", lambda: client.send(b"x"))
@@ -129,7 +160,6 @@ def many() -> None:
         clients = [socket.socket() for _ in range(400)]
         for client in clients:
             client.setblocking(False)
-            client.bind(SOURCE or ("", 0))
             client.connect_ex(listener.getsockname())
         print(len({listener.accept()[1] for _ in clients}))
 
@@ -147,6 +177,198 @@ def datagrams() -> None:
     server.close()
     client.send(b"lost")
     say("closed", lambda: client.recv(1))
+
+
+def datagrams_to_any_address() -> None:
+    client, server = socket.socket(type=socket.SOCK_DGRAM), socket.socket(type=socket.SOCK_DGRAM)
+    server.bind(("", 0))
+    for address in ("127.0.0.1", ADDRESS):
+        client.sendto(b"x", (address, server.getsockname()[1]))
+        print(server.getsockname()[0], server.recvfrom(1)[1][0] == address)
+
+
+def wrong_options() -> None:
+    end = socket.socket()
+    for name, value in ((socket.TCP_KEEPIDLE, 0), (socket.TCP_KEEPCNT, 128), (socket.TCP_USER_TIMEOUT, -1)):
+        say("range", partial(end.setsockopt, TCP, name, value))
+    say("short", lambda: end.setsockopt(SOCKET, socket.SO_KEEPALIVE, b"x"))
+    end.setsockopt(SOCKET, socket.SO_REUSEADDR, 7)
+    print(end.getsockopt(SOCKET, socket.SO_REUSEADDR), end.getsockopt(SOCKET, socket.SO_RCVLOWAT))
+
+
+def connected_after_refusal() -> None:
+    client, place = socket.socket(), unused_place()
+    client.setsockopt(TCP, socket.TCP_KEEPIDLE, 15)
+    for _ in range(2):
+        say("connect", lambda: client.connect(place))
+    say("write", lambda: client.send(b"x"))
+    with socket.create_server(place) as listener:
+        say("connect", lambda: client.connect(place))
+        client.send(b"x")
+        print(listener.accept()[0].recv(1), client.getsockopt(TCP, socket.TCP_KEEPIDLE), client.get_inheritable())
+
+
+def connected_without_blocking() -> None:
+    client, place, poll = socket.socket(), unused_place(), select.epoll()
+    client.setblocking(False)
+    poll.register(client, select.EPOLLOUT)
+    say("connect", lambda: client.connect(place))
+    settle()
+    print(events(client))
+    say("connect", lambda: client.connect(place))
+    with socket.create_server(place):
+        for _ in range(3):
+            say("connect", lambda: client.connect(place))
+            print(poll.poll() == [(client.fileno(), select.EPOLLOUT)])
+
+
+def sent_with_address() -> None:
+    client, server = pair()
+    print(client.sendto(b"a", unused_place()), client.sendmsg([b"b"], [], 0, unused_place()))
+    print(client.sendto(bytes(10_000), unused_place()), len(server.recv(10_002, socket.MSG_WAITALL)))
+
+
+def sent_without_connection() -> None:
+    signal.signal(signal.SIGPIPE, lambda *_: print("signal"))
+    say("write", lambda: socket.socket().send(b"x", socket.MSG_NOSIGNAL))
+    say("write", lambda: socket.socket().send(b"x"))
+    say("shutdown", lambda: socket.socket().shutdown(socket.SHUT_WR))
+
+
+def fast_open() -> None:
+    with socket.create_server((ADDRESS, 0)) as listener, socket.socket() as client:
+        print(client.sendto(b"ab", socket.MSG_FASTOPEN, listener.getsockname()), listener.accept()[0].recv(2))
+    say("refused", lambda: socket.socket().sendto(b"ab", socket.MSG_FASTOPEN, unused_place()))
+
+
+def wait_for_all() -> None:
+    for client, server in (pair(), socket.socketpair()):
+        later(*(partial(client.sendall, data) for data in (b"a", b"b", b"c", bytes(300_000), b"d")), client.close)
+        print(server.recv(2, socket.MSG_WAITALL | socket.MSG_PEEK), server.recvmsg(3, 100, socket.MSG_WAITALL)[0])
+        print(len(server.recv(299_999, socket.MSG_WAITALL)), server.recv(9, socket.MSG_WAITALL))
+
+
+def wait_for_all_until_timeout() -> None:
+    client, server = pair()
+    server.setsockopt(SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 0, 50_000))
+    say("nothing", lambda: server.recv(2, socket.MSG_WAITALL))
+    client.send(b"a")
+    print(server.recv(2, socket.MSG_WAITALL | socket.MSG_PEEK), server.recv(2, socket.MSG_WAITALL))
+
+
+def low_water() -> None:
+    client, server = pair()
+    server.setsockopt(SOCKET, socket.SO_RCVLOWAT, 3)
+    client.send(b"ab")
+    settle()
+    print(events(server))
+    client.send(b"c")
+    select.select([server], [], [])
+    print(server.recv(9))
+    later(lambda: client.send(b"d"), client.close)
+    print(server.recv(9))
+
+
+def states() -> None:
+    client, server = pair()
+    print(state(socket.socket()), state(socket.create_server((ADDRESS, 0))), state(client), state(server))
+    client.shutdown(socket.SHUT_WR)
+    settle()
+    print(state(client), state(server), events(client), events(server))
+
+
+def reading_shut_down() -> None:
+    client, server = pair()
+    client.shutdown(socket.SHUT_RD)
+    print(client.recv(1))
+    server.send(b"a")
+    settle()
+    print(client.send(b"b"), server.recv(1))
+
+
+def listener_shut_down() -> None:
+    listener = socket.create_server((ADDRESS, 0))
+    place = listener.getsockname()
+    later(lambda: listener.shutdown(socket.SHUT_RD))
+    for _ in range(2):
+        say("accept", listener.accept)
+    say("connect", lambda: socket.create_connection(place))
+
+
+def closed_with_reset() -> None:
+    client, server = pair()
+    server.setsockopt(SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    server.close()
+    settle()
+    print(events(client), state(client))
+    say("read", lambda: client.recv(1))
+    print(events(client))
+    say("peer", client.getpeername)
+
+
+def port_of_closed_connection() -> None:
+    for options in ((), (socket.SO_REUSEADDR,)):
+        for closes_first in ("server", "client"):
+            with bound((ADDRESS, 0), *options) as listener:
+                listener.listen()
+                place = listener.getsockname()
+                ends = [socket.create_connection(place), listener.accept()[0]]
+            for end in ends[:: 1 if closes_first == "client" else -1]:
+                end.close()
+                settle()
+            for again in ((), (socket.SO_REUSEADDR,)):
+                say(f"{options} {closes_first} {again}", lambda: bound(place, *again).close())  # noqa: B023
+
+
+def shared_port() -> None:
+    kinds = ((), (socket.SO_REUSEADDR,), (socket.SO_REUSEPORT,))
+    for first, second, address, listens in product(kinds, kinds, (ADDRESS, "", "127.0.0.2"), (False, True)):
+        with bound((ADDRESS, 0), *first) as other:
+            if listens:
+                other.listen()
+            place = (address, other.getsockname()[1])
+            say(f"{first} {second} {len(address) == 0} {listens}", lambda: bound(place, *second).listen())  # noqa: B023
+
+
+def listeners_at_one_port() -> None:
+    first = socket.create_server((ADDRESS, 0), reuse_port=True)
+    second = socket.create_server(first.getsockname(), reuse_port=True)
+    clients = [socket.create_connection(first.getsockname()) for _ in range(40)]
+    print(len(clients), events(first), events(second))
+    first.close()
+    say("connect", lambda: socket.create_connection(second.getsockname()).close())
+
+
+def wrong_end_of_pipe() -> None:
+    reader, writer = os.pipe()
+    say("write", lambda: os.write(reader, b"x"))
+    say("write", lambda: os.write(reader, bytes(10_000)))
+    say("read", lambda: os.read(writer, 1))
+
+
+def named_pipe() -> None:
+    def write() -> None:
+        with open(path, "w") as end:
+            settle()
+            end.write("first")
+
+    def interrupt(*_: object) -> None:
+        raise InterruptedError(errno.EINTR, "")
+
+    with tempfile.TemporaryDirectory() as folder:
+        os.mkfifo(path := os.path.join(folder, "pipe"))
+        say("no reader", lambda: os.open(path, os.O_WRONLY | os.O_NONBLOCK))
+        signal.signal(signal.SIGALRM, interrupt)
+        signal.setitimer(signal.ITIMER_REAL, 0.05)
+        say("interrupted", lambda: os.open(path, os.O_RDONLY))
+        say("no reader", lambda: os.open(path, os.O_WRONLY | os.O_NONBLOCK))
+        later(write)
+        with open(path) as end:
+            print(end.read(), fcntl.fcntl(end, fcntl.F_GETFL) & os.O_NONBLOCK)
+        threading.Thread(target=write).start()
+        settle()
+        with open(path) as end:
+            print(end.read())
 
 
 globals()[sys.argv[1]]()

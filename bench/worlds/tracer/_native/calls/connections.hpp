@@ -1,154 +1,187 @@
-// TCP between machines. Each connection leads to the bench, which moves its bytes in virtual time:
+// TCP connections. Each leads to the bench, which moves its bytes in virtual time:
 //
 //     the caller's endpoint <-> near end   (the bench)   far end <-> the accepted endpoint
 //
 // The bench gets both ends at `connect`. It connects the far end to the listener when the handshake arrives there.
 #pragma once
-#include "endpoints.hpp"
+#include "ports.hpp"
+#include "replacement.hpp"
 
 namespace tracer {
 
-inline std::map<LocalAddress, int64_t> listeners;  // the node that has last listened at each name
-inline std::map<LocalAddress, ino_t> far_ends;     // by their names, until they are accepted
+struct Dialled {
+    uint32_t host;  // the machine that is called
+    Place from, to;
+};
 
-inline Descriptor local_socket() {
-    Descriptor made(check(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), "a socket cannot be made"));
-    fix_send_buffer(*made);
-    return made;
-}
+inline std::map<uint32_t, Dialled> dialled;            // by the numbers of their far ends, until they are accepted
+inline std::unordered_map<uint32_t, Endpoint*> joined;  // by the numbers of the bench's ends
 
 inline void make_endpoint(Thread& thread) {
     if (int protocol = thread.argument(2); protocol && protocol != IPPROTO_TCP) throw Refusal{EPROTONOSUPPORT};
     int descriptor = execute(thread, SYS_socket, {{0, AF_UNIX}, {2, 0}});
-    if (descriptor >= 0) add_endpoint(copy_of(thread, descriptor));
+    if (descriptor >= 0) add_endpoint(thread, descriptor);
 }
 
-inline void bind_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
-    end.own = give_name(thread, socket.copy, {Role::bound, thread.process.host, load_own_place(thread)});
-    answer(thread, 0);
+inline void join(Endpoint& end, uint32_t number, State state) {
+    end.end = number;
+    end.state = state;
+    joined[number] = &end;
+    note_options(end);
 }
 
-// The queue is as long as it may be. If it were full, a caller would be refused, where TCP lets it try again.
-inline void listen_at_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
-    uint32_t host = thread.process.host;
-    if (!end.own.port) end.own = give_name(thread, socket.copy, {Role::bound, host});
-    listeners[LocalAddress(Role::bound, host, end.own)] = thread.node().number;
-    if (listen(*socket.copy, INT_MAX) < 0) throw Refusal{errno};
-    answer(thread, 0);
+// The requests of the bench
+
+// The local address of the listener that gets this far end; "" if there is none.
+inline std::string listener_for(uint32_t far_end) {
+    const Dialled& call = dialled.at(far_end);
+    const Endpoint* listener = listener_at(call.host, call.to);
+    if (!listener) dialled.erase(far_end);
+    return listener ? LocalAddress(listener->name).path() : "";
 }
 
-// A name is in use for as long as its socket is open.
-inline bool listens_at(const Node& node, LocalAddress name) {
-    auto last = listeners.find(name);
-    return last != listeners.end() && last->second == node.number && bind(*local_socket(), name.any(), name.size) < 0;
-}
-
-inline std::vector<Place> listening(const Node& node) {
-    std::vector<Place> places;
-    for (const auto& [name, number] : listeners)
-        if (listens_at(node, name)) places.push_back(name.place);
-    return places;
+// The bench is about to close this end. If a byte is unread there, poll and epoll report an error to the program.
+inline void note_reset(uint32_t number, int error) {
+    resets[number] = error;
+    auto found = joined.find(number);
+    if (found == joined.end()) return;
+    const Endpoint& end = *found->second;
+    Descriptor process(syscall(SYS_pidfd_open, end.holder.process, 0));
+    Descriptor socket(syscall(SYS_pidfd_getfd, *process, end.holder.descriptor, 0));
+    if (socket && inode_of(socket) == end.inode) send(*socket, "", 1, MSG_DONTWAIT);
 }
 
 // Connect
 
-// A connection within a node does not need the bench, and no fault acts on it. Says whether this is one.
-inline bool connect_within_node(Thread& thread, Channel& socket, Endpoint& end, Place from, Place to) {
-    uint32_t host = thread.process.host;
-    if (end.own.port || (to.address != host && !is_loopback(to.address))) return false;
-    for (uint32_t address : {uint32_t(to.address), uint32_t(INADDR_ANY)}) {
-        LocalAddress name(Role::bound, host, {address, to.port});
-        if (!listens_at(thread.node(), name)) continue;
-        end.own = give_name(thread, socket.copy, {Role::caller, to.address, from});
-        if (without_blocking(socket.copy, [&] { return connect(*socket.copy, name.any(), name.size); }) < 0)
-            throw Refusal{ECONNREFUSED};
-        end.peer = to;
-        return true;
-    }
-    return false;
-}
-
 // Connects the socket, and returns the other end.
-inline Descriptor other_end(const Descriptor& socket) {
-    static LocalAddress door(Role::door);
-    static Descriptor listener;
-    if (!listener) {
-        listener = local_socket();
-        check(bind(*listener, door.any(), door.size), "the network cannot be made");
-        check(listen(*listener, 1), "the network cannot be made");
+inline Descriptor other_end(uint32_t host, const Descriptor& socket) {
+    static const uint32_t name = next_number();
+    Descriptor& door = hosts[host].door;
+    if (!door) {
+        door = local_socket(host);
+        check(give_name(door, name) ? listen(*door, 1) : -1, "the network cannot be made");
     }
-    if (connect(*socket, door.any(), door.size) < 0) throw Refusal{errno};
-    Descriptor accepted(check(accept4(*listener, nullptr, nullptr, SOCK_CLOEXEC), "a connection is lost"));
+    if (connect(*socket, LocalAddress(name).any(), sizeof(LocalAddress)) < 0) throw Refusal{errno};
+    Descriptor accepted(check(accept4(*door, nullptr, nullptr, SOCK_CLOEXEC), "a connection is lost"));
     fix_send_buffer(*accepted);
     return accepted;
 }
 
 // The socket gets a filler, so that it is not writable until the bench reads that: then the handshake has ended.
-inline void connect_through_bench(Thread& thread, Channel& socket, Endpoint& end, Place from, Place to) {
+inline void dial(Thread& thread, Channel& socket, Endpoint& end, Place wanted) {
     static const std::string filler(send_buffer / 4 + 1, 0);
-    Descriptor far = local_socket();
-    from = give_name(thread, far, {Role::caller, to.address, from});
-    Descriptor near = other_end(socket.copy);
-    far_ends[LocalAddress(Role::caller, to.address, from)] = inode_of(far);
-    end = {from, to, end.options, inode_of(near), true};
+    uint32_t host = thread.process.host;
+    auto [from, to] = route(host, end.own, wanted);
+    if (!from.port) from.port = free_port(host);
+    Descriptor near = other_end(host, socket.copy);
+    uint32_t near_end = next_number(), far_end = next_number(), called = has_network(to.address) ? to.address : host;
+    Descriptor far = local_socket(called);
+    fix_send_buffer(*far);
+    give_name(far, far_end);
+    dialled[far_end] = {is_loopback(to.address) ? host : to.address, from, to};
+    end.own = from;
+    end.peer = to;
+    end.owes_result = true;
+    join(end, near_end, State::connecting);
+    if (end.name) note_connection(host, end);
     check(send(*socket.copy, filler.data(), filler.size(), MSG_DONTWAIT), "a socket cannot be filled");
-    hand_over(thread.node(), {thread.process.host, to, uint32_t(filler.size())}, {*near, *far});
+    Handover connection{Handover::connection, host, from.port, to, near_end, uint32_t(filler.size())};
+    hand_over(thread.node(), connection, {*near, *far});
+}
+
+// A local socket can be connected only once. So the program gets a new one, with the same options and binding.
+inline void renew(Thread& thread, Channel& socket, Endpoint& old) {
+    replace_by_local_socket(thread, thread.argument(0), socket.copy);
+    Endpoint& end = add_endpoint(thread, thread.argument(0));
+    Descriptor copy = copy_of(thread, thread.argument(0));
+    inherit_options(copy, end, old);
+    if (std::exchange(old.name, 0)) bind_to(thread.process.host, copy, end, old.own);
 }
 
 // `unfinished` is the error of a call that does not wait for the end of the handshake.
-inline void await_handshake(Thread& thread, Channel& socket, Endpoint& end, int unfinished) {
+inline void await_handshake(Thread& thread, Channel& socket, int unfinished) {
     if (!may_block(thread, socket)) throw Refusal{unfinished};
     Wait& wait = block(thread, socket.deadline(POLLOUT));
     wait.watches.push_back({std::move(socket.copy), POLLOUT});
     wait.expired = answering(-unfinished);
-    wait.ready = [&end](Thread& thread, Wait&) { answer(thread, -take_error(Channel(thread), end)); };
+    wait.ready = [](Thread& thread, Wait&) { repeat(thread); };
 }
 
-inline void connect_again(Thread& thread, Channel& socket, Endpoint& end) {
-    if (int error = take_error(socket, end)) throw Refusal{error};
-    if (end.is_connecting) return await_handshake(thread, socket, end, EALREADY);
-    throw Refusal{end.was_refused ? ECONNABORTED : EISCONN};
+// Takes the next step of a call that connects. Returns true if the connection is made; else the thread waits, and
+// repeats its call.
+inline bool has_connected(Thread& thread, Channel& socket, Endpoint& end, Place to) {
+    update(socket, end);
+    if (end.state == State::connecting) {
+        await_handshake(thread, socket, EALREADY);
+    } else if (std::exchange(end.owes_result, false)) {
+        if (end.state == State::connected) return true;
+        int error = take_error(socket, end);
+        throw Refusal{error ? error : ECONNABORTED};
+    } else if (end.state != State::closed) {
+        throw Refusal{EISCONN};
+    } else if (end.end) {
+        renew(thread, socket, end);
+        repeat(thread);
+    } else if (!awaits_bench(thread)) {
+        dial(thread, socket, end, to);
+        await_handshake(thread, socket, EINPROGRESS);
+    }
+    return false;
 }
 
 inline void connect_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
-    if (end.peer.address) return connect_again(thread, socket, end);
-    Place to = load_place(thread), from = end.own;
-    if (!to.address) to.address = htonl(INADDR_LOOPBACK);
-    if (!from.address) from.address = is_loopback(to.address) ? htonl(INADDR_LOOPBACK) : thread.process.host;
-    if (connect_within_node(thread, socket, end, from, to)) return answer(thread, 0);
-    if (awaits_bench(thread)) return;
-    connect_through_bench(thread, socket, end, from, to);
-    await_handshake(thread, socket, end, EINPROGRESS);
+    bool disconnects = load<sa_family_t>(thread, thread.argument(1)) == AF_UNSPEC;
+    if (disconnects) renew(thread, socket, end);
+    if (disconnects || has_connected(thread, socket, end, load_place(thread))) answer(thread, 0);
 }
 
 // Accept
 
 inline void take_connection(Thread& thread, const Endpoint& listener) {
+    if (listener.state != State::listening) throw Refusal{EINVAL};
     int descriptor = execute(thread, thread.call(), {{1, 0}, {2, 0}});
     if (descriptor < 0) return;
     Descriptor accepted = copy_of(thread, descriptor);
     LocalAddress caller;
     socklen_t size = sizeof caller;
     getpeername(*accepted, caller.any(), &size);
-    auto far = far_ends.extract(caller);
-    add_endpoint(accepted) = {{caller.host, listener.own.port}, caller.place, listener.options, far ? far.mapped() : 0};
-    store_place(thread, caller.place);
+    Dialled call = dialled.extract(uint32_t(caller.number)).mapped();
+    Endpoint& end = add_endpoint(thread, descriptor);
+    end.own = call.to;
+    end.peer = call.from;
+    inherit_options(accepted, end, listener);
+    join(end, caller.number, State::connected);
+    note_connection(call.host, end);
+    store_place(thread, call.from);
 }
 
 inline void accept_at_endpoint(Thread& thread, Channel& socket, Endpoint& listener) {
-    if (!socket.option<int>(SO_ACCEPTCONN)) throw Refusal{EINVAL};
-    await_channel(thread, socket, POLLIN);
+    if (listener.state == State::listening) await_channel(thread, socket, POLLIN);
     if (!thread.wait) return take_connection(thread, listener);
     thread.wait->ready = [&listener](Thread& thread, Wait&) { take_connection(thread, listener); };
 }
 
 // getsockname and getpeername.
 inline void name_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
-    update(socket, end);
     bool is_own = thread.call() == SYS_getsockname;
-    if (!is_own && (!end.peer.address || end.is_connecting || end.was_refused)) throw Refusal{ENOTCONN};
+    if (!is_own && (tcp_state(socket, end) == TCP_CLOSE || end.state != State::connected)) throw Refusal{ENOTCONN};
     store_place(thread, is_own ? end.own : end.peer);
     answer(thread, 0);
+}
+
+// The local socket does the rest: it wakes the threads that wait for it.
+inline void shut_down_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
+    unsigned how = thread.argument(1);
+    if (how > SHUT_RDWR) throw Refusal{EINVAL};
+    if (tcp_state(socket, end) == TCP_CLOSE) throw Refusal{ENOTCONN};
+    if (end.state != State::listening) {
+        end.has_sent_fin |= how != SHUT_RD;
+    } else if (how == SHUT_WR) {
+        answer(thread, 0);
+    } else {
+        end.state = State::closed;
+        execute(thread, SYS_shutdown, {{1, SHUT_RDWR}});
+    }
 }
 
 // Read and write
@@ -158,27 +191,70 @@ inline void receive(Thread& thread, const Channel& socket, Endpoint& end) {
     update(socket, end);
     if (end.error && !unread_bytes(socket.copy)) throw Refusal{take_error(socket, end)};
     if (thread.call() == SYS_recvfrom && thread.argument(4) && execute(thread, SYS_recvfrom, {{4, 0}, {5, 0}}) >= 0)
-        store(thread, thread.argument(5), socklen_t{0});
+        name_no_sender(thread);
     if (thread.call() == SYS_recvmsg && load<msghdr>(thread, thread.argument(1)).msg_name) {
         execute(thread, SYS_recvmsg);
-        store(thread, thread.argument(1) + offsetof(msghdr, msg_namelen), socklen_t{0});
+        name_no_sender(thread);
     }
 }
 
 inline void read_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
-    if (!end.peer.address) throw Refusal{ENOTCONN};
-    read_channel(thread, socket);
+    update(socket, end);
+    if (!end.end || (end.state == State::closed && !end.error && !end.owes_result)) throw Refusal{ENOTCONN};
+    if (awaits_enough(thread, socket, option_of(end, SOL_SOCKET, SO_RCVLOWAT))) return;
+    await_input(thread, socket);
     if (!thread.wait) return receive(thread, socket, end);
     thread.wait->ready = [&end](Thread& thread, Wait&) { receive(thread, Channel(thread), end); };
 }
 
+// The address and its size that a call of sendto or sendmsg names; zeros for other calls.
+inline std::pair<Word, socklen_t> receiver_of(const Thread& thread) {
+    if (thread.call() == SYS_sendto) return {thread.argument(4), thread.argument(5)};
+    if (thread.call() != SYS_sendmsg) return {};
+    auto message = load<msghdr>(thread, thread.argument(1));
+    return {Word(message.msg_name), message.msg_namelen};
+}
+
+// TCP ignores the address of a receiver, and a local socket would refuse it.
+inline void send_without_receiver(Thread& thread, socklen_t size) {
+    if (thread.call() == SYS_sendto) return void(execute(thread, SYS_sendto, {{4, 0}, {5, 0}}));
+    Word field = thread.argument(1) + offsetof(msghdr, msg_namelen);
+    store(thread, field, socklen_t{0});
+    execute(thread, SYS_sendmsg);
+    store(thread, field, size);
+}
+
+[[noreturn]] inline void refuse_as_broken(Thread& thread) {
+    if (!(message_flags(thread) & MSG_NOSIGNAL)) syscall(SYS_tgkill, thread.process.id, thread.id, SIGPIPE);
+    throw Refusal{EPIPE};
+}
+
 // After a reset the first write gets its error, and later ones get EPIPE from the kernel.
 inline void write_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
+    auto [receiver, size] = receiver_of(thread);
+    int flags = message_flags(thread);
+    if (flags & MSG_FASTOPEN && !has_connected(thread, socket, end, load_place(thread, receiver, size))) return;
+    if (flags & MSG_OOB) thread.node().remarks.insert("sent urgent data (MSG_OOB), which is not simulated and is lost");
     update(socket, end);
     if (end.error) throw Refusal{take_error(socket, end)};
-    if (end.is_connecting && !may_block(thread, socket)) throw Refusal{EAGAIN};
-    write_channel(thread, socket);
-    if (thread.wait && !thread.wait->ready) thread.wait->ready = [](Thread& thread, Wait&) { repeat(thread); };
+    if (!end.end) refuse_as_broken(thread);
+    if (end.state == State::connecting && !may_block(thread, socket)) throw Refusal{EAGAIN};
+    if (writes_in_parts(thread, socket)) return;
+    await_channel(thread, socket, POLLOUT);
+    if (!thread.wait && size) return send_without_receiver(thread, size);
+    if (!thread.wait) return;
+    thread.wait->ready = [](Thread& thread, Wait&) { repeat(thread); };
+    if (!thread.wait->expired) thread.wait->expired = answering(-EAGAIN);
+}
+
+// ioctl, where it asks for an address of an interface. Only the sockets of IP answer that.
+inline void ask_interface(Thread& thread, Channel&, Endpoint&) {
+    enter_network(thread.process.host);
+    Descriptor any(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "a socket cannot be made"));
+    auto question = load<ifreq>(thread, thread.argument(2));
+    if (ioctl(*any, uint32_t(thread.argument(1)), &question) < 0) throw Refusal{errno};
+    store(thread, thread.argument(2), question);
+    answer(thread, 0);
 }
 
 }  // namespace tracer

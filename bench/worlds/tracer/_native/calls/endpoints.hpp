@@ -10,38 +10,54 @@ namespace tracer {
 
 using Options = std::map<std::pair<int, int>, int>;  // by level and name
 
+enum class State { closed, listening, connecting, connected };
+
+// The process and the descriptor by which a program has last used a socket.
+struct Holder {
+    pid_t process = 0;
+    int descriptor = -1;
+};
+
 struct Endpoint {
+    ino_t inode = 0;
+    Holder holder;
+    State state = State::closed;
     Place own, peer;
     Options options;
-    ino_t bench_end = 0;  // the socket to which it is joined, if the bench has that
-    bool is_connecting = false;
-    bool was_refused = false;
+    std::map<int, std::string> options_of_kernel;  // those that the local socket serves, as the program has set them
+    uint32_t name = 0;                             // the number in its local address, if it is bound
+    uint32_t end = 0;                              // the number of the bench's end to which it is or was joined
+    int64_t listening_node = 0;
+    bool owes_result = false;  // `connect` has begun, and no call of it has returned its result yet
+    bool has_sent_fin = false;
     int error = 0;  // the next call gets it
 };
 
 inline std::unordered_map<ino_t, Endpoint> endpoints;
 
-// The errors with which the bench has reset connections, by its own sockets. Local sockets have no call for that.
-inline std::map<ino_t, int> resets;
+// The errors with which the bench has reset connections, by the numbers of its ends. Local sockets have no call for it.
+inline std::map<uint32_t, int> resets;
 
 inline Endpoint* endpoint_of(const Channel& socket) {
     auto found = socket.is_socket() ? endpoints.find(socket.status.st_ino) : endpoints.end();
     return found == endpoints.end() ? nullptr : &found->second;
 }
 
-inline Endpoint& add_endpoint(const Descriptor& socket) {
+inline Endpoint& add_endpoint(const Thread& thread, int descriptor) {
+    Descriptor socket = copy_of(thread, descriptor);
     fix_send_buffer(*socket);
-    return endpoints[inode_of(socket)] = {};
+    ino_t inode = inode_of(socket);
+    return endpoints[inode] = {inode, {thread.process.id, descriptor}};
 }
 
 // Finds out whether the handshake has ended, and whether the connection was reset. The bench refuses a connection by
 // closing its end without reading the filler (connections.hpp).
 inline void update(const Channel& socket, Endpoint& end) {
-    if (auto reset = resets.extract(end.bench_end)) end.error = reset.mapped();
-    if (!end.is_connecting || !socket.copy.is_ready(POLLOUT)) return;
-    end.is_connecting = false;
-    end.was_refused = socket.option<int>(SO_ERROR) != 0;
-    if (end.was_refused && end.error != ETIMEDOUT) end.error = ECONNREFUSED;
+    if (auto reset = resets.extract(end.end)) end.error = reset.mapped();
+    if (end.state != State::connecting || !socket.copy.is_ready(POLLOUT)) return;
+    bool has_failed = socket.copy.is_ready(0) && end.error != ECONNRESET;
+    end.state = has_failed ? State::closed : State::connected;
+    if (has_failed && !end.error) end.error = ECONNREFUSED;
 }
 
 // The error of the connection, which a program gets only once; 0 if there is none.
@@ -51,59 +67,54 @@ inline int take_error(const Channel& socket, Endpoint& end) {
     return end.error ? std::exchange(end.error, 0) : of_kernel;
 }
 
-// Names
+// The state as Linux names it, such as TCP_ESTABLISHED.
+inline int tcp_state(const Channel& socket, Endpoint& end) {
+    update(socket, end);
+    if (end.state == State::listening) return TCP_LISTEN;
+    if (end.state == State::connecting) return TCP_SYN_SENT;
+    if (end.state == State::closed || socket.copy.is_ready(0)) return TCP_CLOSE;
+    if (end.has_sent_fin) return TCP_FIN_WAIT2;
+    return socket.copy.is_ready(POLLRDHUP) ? TCP_CLOSE_WAIT : TCP_ESTABLISHED;
+}
 
-enum class Role : char {
-    bound = 'L',   // a program has bound it to `place` on the machine `host`; the bench calls listeners by this name
-    caller = 'C',  // it calls the address `host` from `place`
-    door = 'D',    // the tracer's own listener
-};
+// Local sockets
 
-// The abstract address of a local socket. The kernel sees to it that no two sockets have the same.
+// An abstract address, which has a number that no other has.
 struct LocalAddress {
     sa_family_t family = AF_UNIX;
-    char is_abstract = 0;
-    Role role;
-    uint32_t host;
-    Place place;
+    char prefix[14] = "\0splitbrain";
+    uint32_t number;
 
-    LocalAddress(Role role = Role::door, uint32_t host = 0, Place place = {}) : role(role), host(host), place(place) {}
+    explicit LocalAddress(uint32_t number = 0) : number(number) {}
     sockaddr* any() { return reinterpret_cast<sockaddr*>(this); }
-    bool operator<(const LocalAddress& other) const { return std::memcmp(this, &other, size) < 0; }
-
-    static constexpr socklen_t size = 14;  // without the padding at the end
+    std::string path() const { return bytes_of(*this).substr(sizeof family); }
 };
 
-static_assert(offsetof(LocalAddress, place) + sizeof(Place) == LocalAddress::size);
+inline uint32_t next_number() {
+    static uint32_t last = 0;
+    return ++last;
+}
 
-// Binds the socket, and returns its place. Port 0 stands for the next one that is free on the thread's machine.
-inline Place give_name(const Thread& thread, const Descriptor& socket, LocalAddress name) {
-    bool draws = !name.place.port;
-    for (int tries = 0; tries < (draws ? port_count : 1); tries++) {
-        if (draws) name.place.port = next_port(thread.process.host);
-        if (bind(*socket, name.any(), name.size) == 0) return name.place;
-        if (errno != EADDRINUSE) break;
-    }
-    throw Refusal{errno};
+inline Descriptor local_socket(uint32_t host) {
+    enter_network(host);
+    return Descriptor(check(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), "a socket cannot be made"));
+}
+
+inline bool give_name(const Descriptor& socket, uint32_t number) {
+    return bind(*socket, LocalAddress(number).any(), sizeof(LocalAddress)) == 0;
 }
 
 // Addresses in the arguments of calls
 
-// The address in the second argument, whose size is in the third.
-inline Place load_place(const Thread& thread) {
-    if (socklen_t(thread.argument(2)) < sizeof(sockaddr_in)) throw Refusal{EINVAL};
-    auto given = load<sockaddr_in>(thread, thread.argument(1));
+inline Place load_place(const Thread& thread, Word address, socklen_t size) {
+    if (size < sizeof(sockaddr_in)) throw Refusal{EINVAL};
+    auto given = load<sockaddr_in>(thread, address);
     if (given.sin_family != AF_INET) throw Refusal{EAFNOSUPPORT};
     return {given.sin_addr.s_addr, given.sin_port};
 }
 
-// The same for a call that binds: the address must be one of the thread's machine.
-inline Place load_own_place(const Thread& thread) {
-    Place place = load_place(thread);
-    bool is_own = !place.address || place.address == thread.process.host || is_loopback(place.address);
-    if (!is_own) throw Refusal{EADDRNOTAVAIL};
-    return place;
-}
+// The address in the second argument, whose size is in the third.
+inline Place load_place(const Thread& thread) { return load_place(thread, thread.argument(1), thread.argument(2)); }
 
 inline void store_place(const Thread& thread, Place place) {
     if (!thread.argument(1)) return;
@@ -111,6 +122,13 @@ inline void store_place(const Thread& thread, Place place) {
     size_t room = std::min<size_t>(load<socklen_t>(thread, thread.argument(2)), sizeof address);
     store_bytes(thread, thread.argument(1), {reinterpret_cast<char*>(&address), room});
     store(thread, thread.argument(2), socklen_t{sizeof address});
+}
+
+// Where a packet goes to, and where it comes from if its socket has no address. "Any address" means the loopback.
+inline std::pair<Place, Place> route(uint32_t host, Place from, Place to) {
+    if (!to.address) to.address = htonl(INADDR_LOOPBACK);
+    if (!from.address) from.address = is_loopback(to.address) ? htonl(INADDR_LOOPBACK) : host;
+    return {from, to};
 }
 
 }  // namespace tracer

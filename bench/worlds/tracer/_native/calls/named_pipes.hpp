@@ -1,0 +1,58 @@
+// Opens named pipes. On Linux, the call waits until the other end is opened too. Here it succeeds at once, and the
+// thread then waits in the tracer.
+#pragma once
+#include "names.hpp"
+
+namespace tracer {
+
+// The threads that wait until a named pipe is opened for reading, or for writing. Each waits for one of these to close.
+inline std::map<std::pair<Inode, int>, std::vector<Descriptor>> awaited_openings;
+
+// Other pipes have paths too, such as /dev/stdout, but opening those never waits.
+inline bool is_named_pipe(const struct stat& file) {
+    struct stat unnamed;
+    return S_ISFIFO(file.st_mode) && fstat(*Pipe().reader, &unnamed) == 0 && file.st_dev != unnamed.st_dev;
+}
+
+inline bool has_other_end(const Descriptor& end, int mode) {
+    if (mode == O_WRONLY) return !end.is_ready(0);
+    char byte;
+    return unread_bytes(end) || read(*end, &byte, 1) < 0;  // an empty pipe without writers gives 0
+}
+
+inline void await_other_end(Thread& thread, Inode pipe, int mode, Word descriptor) {
+    Pipe bell;
+    awaited_openings[{pipe, mode == O_RDONLY ? O_WRONLY : O_RDONLY}].push_back(std::move(bell.writer));
+    Wait& wait = block(thread);
+    wait.watches.push_back({std::move(bell.reader), POLLIN});
+    wait.interrupted = [=](Thread& thread, Wait& wait) {
+        inject_after_call(thread, SYS_close, {descriptor});
+        interrupt(thread, wait);
+    };
+}
+
+// Carries out open or openat if its path is that of a named pipe, and says whether it is.
+inline bool opens_named_pipe(Thread& thread) {
+    if (thread.call() == SYS_creat) return false;
+    PathArguments places = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
+    int flags = thread.argument(places.path + 1), mode = flags & O_ACCMODE;
+    std::string path = load_path(thread, places);
+    struct stat file;
+    if (flags & O_PATH || stat(path.c_str(), &file) < 0 || !is_named_pipe(file)) return false;
+    bool may_wait = !(flags & O_NONBLOCK) && mode != O_RDWR;
+    int descriptor;
+    {  // Without a reader, the kernel refuses a writer that does not wait.
+        Descriptor reader(may_wait && mode == O_WRONLY ? open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1);
+        descriptor = execute(thread, thread.call(), {{places.path + 1, Word(flags | O_NONBLOCK)}});
+    }
+    if (descriptor < 0) return true;
+    Inode pipe{file.st_dev, file.st_ino};
+    if (mode != O_WRONLY) awaited_openings.erase({pipe, O_RDONLY});
+    if (mode != O_RDONLY) awaited_openings.erase({pipe, O_WRONLY});
+    Descriptor end = copy_of(thread, descriptor);
+    if (may_wait && !has_other_end(end, mode)) await_other_end(thread, pipe, mode, descriptor);
+    fcntl(*end, F_SETFL, flags);
+    return true;
+}
+
+}  // namespace tracer

@@ -1,0 +1,51 @@
+// Puts a new socket in the place of one that a program has, by calls that the tracer has the thread make.
+#pragma once
+#include <sys/epoll.h>
+
+#include <cinttypes>
+#include <sstream>
+
+#include "../injection.hpp"
+#include "../temporary_folders.hpp"
+#include "../vdso.hpp"
+
+namespace tracer {
+
+// The epoll objects of the process that watch this descriptor, each with its events and data (proc_pid_fdinfo(5)).
+inline std::map<int, epoll_event> registrations_of(const Process& process, int descriptor) {
+    std::string folder = "/proc/" + std::to_string(process.id) + "/fdinfo/";
+    std::map<int, epoll_event> found;
+    for (const std::string& name : names_in(folder)) {
+        std::istringstream lines(read_file(folder + name));
+        for (std::string line; std::getline(lines, line);) {
+            int watched;
+            uint32_t events;
+            uint64_t data;
+            if (std::sscanf(line.c_str(), "tfd: %d events: %x data: %" SCNx64, &watched, &events, &data) < 3) continue;
+            if (watched != descriptor) continue;
+            found[std::stoi(name)].events = events;
+            found[std::stoi(name)].data.u64 = data;
+        }
+    }
+    return found;
+}
+
+// The descriptor keeps its flags and its places in epoll objects. `old` is the tracer's copy of it. The thread must be
+// entering a call, which the caller has then to answer or to repeat.
+inline void replace_by_local_socket(Thread& thread, int descriptor, const Descriptor& old) {
+    std::map<int, epoll_event> registrations = registrations_of(thread.process, descriptor);
+    Word type = SOCK_STREAM | (fcntl(*old, F_GETFL) & O_NONBLOCK), place = descriptor;
+    int64_t made = execute(thread, SYS_socket, {{0, AF_UNIX}, {1, type}, {2, 0}});
+    if (made < 0) throw Refusal{int(-made)};
+    bool closes_at_exec = inject_after_call(thread, SYS_fcntl, {place, F_GETFD}) & FD_CLOEXEC;
+    for (auto& [poll, event] : registrations)
+        inject_after_call(thread, SYS_epoll_ctl, {Word(poll), EPOLL_CTL_DEL, place, 0});
+    inject_after_call(thread, SYS_dup3, {Word(made), place, closes_at_exec ? Word{O_CLOEXEC} : 0});
+    inject_after_call(thread, SYS_close, {Word(made)});
+    for (auto& [poll, event] : registrations) {
+        std::memcpy(page->path, &event, sizeof event);
+        inject_after_call(thread, SYS_epoll_ctl, {Word(poll), EPOLL_CTL_ADD, place, shared_address(page->path)});
+    }
+}
+
+}  // namespace tracer

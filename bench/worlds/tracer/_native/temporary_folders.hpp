@@ -1,0 +1,100 @@
+// A server's own folders for temporary files, runtime files and shared memory. Each is a new tmpfs over the real one.
+// What the user keeps there, such as a program or a virtual environment in /tmp, stays visible.
+#pragma once
+#include <dirent.h>
+
+#include <set>
+
+#include "namespaces.hpp"
+
+namespace tracer {
+
+enum class Contents { temporary_files, runtime_files, shared_memory };
+
+constexpr std::pair<const char*, Contents> temporary_folders[] = {
+    {"/tmp", Contents::temporary_files},
+    {"/var/tmp", Contents::temporary_files},
+    {"/run", Contents::runtime_files},
+    {"/dev/shm", Contents::shared_memory},
+};
+
+// A small file may be a script of the user, or a lock that an earlier server has left. A copy is right for both.
+constexpr off_t largest_copy = 64 << 10;
+
+inline std::string path_in(const Descriptor& folder, const std::string& name = "") {
+    return "/proc/self/fd/" + std::to_string(*folder) + "/" + name;
+}
+
+inline std::set<std::string> names_in(const std::string& folder) {
+    std::set<std::string> names;
+    if (DIR* entries = opendir(folder.c_str())) {
+        while (dirent* entry = readdir(entries)) names.insert(entry->d_name);
+        closedir(entries);
+    }
+    names.erase(".");
+    names.erase("..");
+    return names;
+}
+
+// Folders of /run that hold disks, programs or settings, and no runtime files.
+inline bool is_lasting(const std::string& name) {
+    return std::set<std::string>{"host", "media", "mount", "secrets", "wrappers"}.count(name);
+}
+
+// Makes the real entry `name` visible in the server's folder. Errors do not count: others may remove it meanwhile.
+inline void show_entry(const Descriptor& real, const Descriptor& own, const std::string& name, Contents contents) {
+    std::string from = path_in(real, name), to = path_in(own, name);
+    struct stat entry;
+    if (lstat(from.c_str(), &entry) < 0) return;
+    bool is_file = S_ISREG(entry.st_mode) && contents == Contents::temporary_files, is_shared;
+    if (S_ISLNK(entry.st_mode)) {
+        char target[PATH_MAX]{};
+        if (readlink(from.c_str(), target, sizeof target - 1) > 0) std::ignore = symlink(target, to.c_str());
+        return;
+    } else if (S_ISDIR(entry.st_mode)) {
+        is_shared = contents != Contents::runtime_files || is_lasting(name);
+        mkdir(to.c_str(), 0700);
+    } else if (is_file) {
+        is_shared = entry.st_size > largest_copy;
+        write_file(to, is_shared ? "" : read_file(from));
+    } else {
+        return;
+    }
+    timespec times[] = {entry.st_atim, entry.st_mtim};
+    utimensat(AT_FDCWD, to.c_str(), times, 0);
+    chmod(to.c_str(), entry.st_mode);
+    std::ignore = chown(to.c_str(), entry.st_uid, entry.st_gid);  // an ordinary user stays the owner, and may write
+    if (is_shared) mount(from.c_str(), to.c_str(), nullptr, MS_BIND | MS_REC, nullptr);
+}
+
+// Moves the tracer to a new mount namespace with these folders. Returns those that a restart of the machine empties.
+inline std::vector<Descriptor> make_temporary_folders() {
+    constexpr auto problem = "this machine or container forbids mounts in a namespace";
+    check(unshare(CLONE_NEWNS), problem);
+    std::vector<Descriptor> in_memory;
+    for (auto [path, contents] : temporary_folders) {
+        Descriptor real(open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+        if (!real) continue;
+        check(mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777"), problem);
+        Descriptor own(check(open(path, O_PATH | O_CLOEXEC), problem));
+        for (const std::string& name : names_in(path_in(real))) show_entry(real, own, name, contents);
+        if (contents != Contents::temporary_files) in_memory.push_back(std::move(own));
+    }
+    return in_memory;
+}
+
+// Removes the files below a folder, but none of another file system: those are the user's. Folders stay, because the
+// start scripts of a real machine would make them again.
+inline void remove_files(const Descriptor& folder) {
+    struct stat own, entry;
+    check(fstat(*folder, &own), "a temporary folder cannot be examined");
+    for (const std::string& name : names_in(path_in(folder))) {
+        if (fstatat(*folder, name.c_str(), &entry, AT_SYMLINK_NOFOLLOW) < 0 || entry.st_dev != own.st_dev) continue;
+        if (S_ISDIR(entry.st_mode))
+            remove_files(Descriptor(openat(*folder, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC)));
+        else if (!S_ISLNK(entry.st_mode))
+            unlinkat(*folder, name.c_str(), 0);
+    }
+}
+
+}  // namespace tracer
