@@ -9,6 +9,9 @@ from .cluster import Cluster
 from .family import KILLS, Family
 from .selection import limit
 
+FEWEST_REPLICAS = 3
+"""With fewer, no majority is left if a damaged server does not start again."""
+
 
 def admit(
     family: Family, chosen: Iterable[str], cluster: Cluster, model: FaultModel | None
@@ -57,7 +60,7 @@ def after(family: Family, name: str, cluster: Cluster) -> Cluster:
         up=cluster.up - {name},
         paused=cluster.paused - {name},
         crashed=cluster.crashed | {name} if family == "crash" else cluster.crashed,
-        lost=cluster.lost | {name} if family == "disk.loss" else cluster.lost,
+        lost=cluster.lost | {name} if family in ("disk.loss", "corruption") else cluster.lost,
     )
 
 
@@ -75,6 +78,11 @@ def _too_many(family: Family, name: str, cluster: Cluster, model: FaultModel) ->
         if not most:
             return f"the system's `Tolerance` has {family}=0: raise that, or use --beyond-tolerance"
         return f"only {most} of {whom} may be away at once" if len(down | stopped | {name}) > most else ""
+    if family == "corruption":
+        if len(members) < FEWEST_REPLICAS:
+            return f"damage needs {FEWEST_REPLICAS} replicas, so that two are left: add some, or use --beyond-tolerance"
+        if damaged := sorted(cluster.lost - {name}):
+            return f"only one server may be damaged in a run, and that is {damaged[0]}"
     if not (pause if family == "pause" else kill):
         return f"{name} may not be {'paused' if family == 'pause' else 'killed'}"
     if family in KILLS and len(down) >= kill:

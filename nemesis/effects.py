@@ -38,7 +38,8 @@ def inert(faults: Sequence[Fault], effects: Iterable[Effect]) -> bool:
 
 
 def lost_changes(paths: Sequence[str]) -> str:
-    """The files that have lost unsynced changes, in one phrase. It names the first three."""
+    """The files that have lost unsynced changes, in one phrase. It names three, torn ones first."""
+    paths = sorted(paths, key=lambda path: "(torn" not in path)
     more = f" and {len(paths) - 3} more" if len(paths) > 3 else ""
     return f"unsynced changes of {', '.join(paths[:3])}{more} lost"
 
@@ -58,7 +59,7 @@ def detail(unit: Unit) -> str:
     if unit.nodes:
         return " ".join(unit.nodes) + (f" for {fault.rate:.0%} of the time" if fault.family == "cpu.slow" else "")
     if fault.family == "clients.timeout":
-        return f"after {milliseconds(fault.delay)}"
+        return f"after {milliseconds(fault.client_timeout)}"
     if not unit.grudge:
         return NO_TARGET
     if fault.family == "links.hold":

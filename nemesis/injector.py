@@ -19,12 +19,13 @@ from splitbrain.systems.system import FaultModel
 from .armed import Armed
 from .cluster import PRIMARY_ROLES, Cluster
 from .effects import begin, lost_changes
-from .family import CLOCKS, KILLS, PROCESSES, Family
+from .family import CLOCKS, KILLS, PROCESSES, STORAGE, Family
 from .fault import Effect, Fault, Moment, Trigger, Unit
 from .injection import Listener
 from .levers import Levers, Seen
 from .resolve import resolve
 from .selection import tolerates
+from .selectors import reference_in
 
 ADMIN = "admin"
 """The name of the node that carries out administrative operations."""
@@ -34,6 +35,8 @@ AGAIN = 1_000_000_000
 
 _SUCCESSOR = Trigger(moment="role", node="primaries")
 """The moment for which an outage waits."""
+
+_NEEDS_SIMULATOR = "this disk is real: use --world simulated"
 
 L = TypeVar("L")
 
@@ -79,7 +82,7 @@ class LeverInjector:
         self._hit: dict[int, tuple[str, ...]] = {}
         """The nodes that each unit was aimed at, for selectors such as `unit:3`."""
         self._lost: frozenset[str] = frozenset()
-        """The servers that have lost a disk in this run."""
+        """The servers that have lost a disk in this run, or got a damaged file."""
         self._leaders: dict[str, bool] = {}
         """The servers that were seen to lead, the latest to begin last, and whether they still did when last seen."""
         self._stopped: dict[str, int] = {}
@@ -156,11 +159,12 @@ class LeverInjector:
         """The family of faults after which this server may end by itself, "" if there is none in this run.
 
         That is one that has hit it and of which the fault model promises nothing; beyond the model, any.
+        A server with a damaged file may always end: that is better than wrong answers.
         """
         tolerance = self._model.tolerance(self._groups.get(name, ""))
         for effect in self.effects.values():
-            hit = name in effect.targets and not tolerates(tolerance, effect.family, self._model)
-            if hit or self._beyond:
+            must_survive = effect.family != "corruption" and tolerates(tolerance, effect.family, self._model)
+            if (name in effect.targets and not must_survive) or self._beyond:
                 return effect.family
         return ""
 
@@ -280,9 +284,9 @@ class LeverInjector:
             server = self._seen.get(name)
             leads = selector == "primaries"
             return server is not None and server.up and (server.believes() in PRIMARY_ROLES) == leads
-        kind, _, number = selector.partition(":")
-        if number:
-            return (name in self._hit.get(int(number), ())) == (kind == "unit")
+        reference = reference_in(selector)
+        if reference.unit is not None:
+            return (name in self._hit.get(reference.unit, ())) == (reference.kind == "unit")
         return name in [each.strip() for each in selector.split(",")]
 
     # Beginning and ending units
@@ -298,7 +302,7 @@ class LeverInjector:
             self._time.call(0, self._administer, unit)
         else:
             self._stop(unit, effect)
-        if fault.family == "disk.loss":
+        if fault.family in ("disk.loss", "corruption"):
             self._lost |= set(unit.nodes)
         for src, dst in unit.grudge:
             if fault.family == "partition":
@@ -351,18 +355,42 @@ class LeverInjector:
                 self._servers.pause(name)
                 if reason := _needed(self._levers.power, family).track_writes(name):
                     effect.downgraded = f"{name} was only killed, since {reason}"
+                elif not self._model.traced and self._promises_torn_writes(name):
+                    effect.downgraded = f"no write is torn, since {_NEEDS_SIMULATOR}"
                 self._losing_power.add(name)
                 self._servers.resume(name)
             elif family in KILLS:
                 self._servers.kill(name, family)
-                if disks := self._levers.disks:
-                    lost += [f"{name}/{path}" for path in disks.lose_unsynced(name, family)]
+                lost += [f"{name}/{path}" for path in self._damage_disk(name, effect)]
             else:
                 self._servers.pause(name)
         if lost:
             effect.detail += f" ({lost_changes(lost)})"
         if family == "power":
-            self._time.call(unit.fault.delay, self._cut_power, unit)
+            self._time.call(unit.fault.disk_stall, self._cut_power, unit)
+
+    def _promises_torn_writes(self, name: str) -> bool:
+        tolerance = self._model.tolerance(self._groups[name])
+        return tolerance.torn or tolerance.reorder
+
+    def _damage_disk(self, name: str, effect: Effect) -> Sequence[str]:
+        """Do to the files of a killed server what the fault does. Returns those that have lost unsynced changes."""
+        family, power = effect.family, self._levers.power
+        if family == "corruption":
+            damage = _needed(power, family).corrupt(name, stream(self._seed, family, str(effect.unit), name))
+            if damage:
+                effect.detail += f" (damaged {name}/{damage})"
+            else:
+                effect.count -= 1
+                effect.downgraded = f"{name} was only killed, since it has stored nothing"
+        elif self._levers.disks:
+            return self._levers.disks.lose_unsynced(name, family)
+        elif power and family in STORAGE:
+            if self._model.traced and family != "disk.loss":
+                return power.drop_writes(name)
+            reason = "no database can lose its disk" if family == "disk.loss" else _NEEDS_SIMULATOR
+            effect.downgraded = f"{name} was only killed, since {reason}"
+        return ()
 
     def _cut_power(self, unit: Unit) -> None:
         number = unit.fault.unit

@@ -6,6 +6,7 @@ Nodes are given by name. Times are nanoseconds.
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from random import Random
 from typing import Any, Protocol
 
 from splitbrain.histories.event import Invocation
@@ -79,11 +80,16 @@ class Resources(Protocol):
 
 
 class Power(Protocol):
+    """The disks of a database's servers, which a kill leaves as they are."""
+
     def track_writes(self, name: str) -> str:
         """Record the writes of a paused server from now on. Returns why they cannot be dropped; "" if they can."""
 
     def drop_writes(self, name: str) -> Sequence[str]:
         """Drop the unsynced writes of a server that was killed. Returns the paths that have changed."""
+
+    def corrupt(self, name: str, random: Random) -> str:
+        """Damage a stored file of a server that was killed. Returns its path and the damage; "" if it has none."""
 
 
 class Disks(Protocol):

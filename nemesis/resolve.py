@@ -210,6 +210,8 @@ def _stoppable(family: Family, cluster: Cluster, model: FaultModel | None) -> li
     running = sorted(cluster.up - cluster.paused if family == "pause" else cluster.up)
     if model is None:
         return running
+    if family == "corruption":  # Only one server may be damaged, so it is hit again.
+        running = [name for name in running if name in cluster.lost] or running
     return [name for name in running if limit(family, model.tolerance(cluster.groups[name]))] or running
 
 

@@ -62,7 +62,7 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
         return tolerance.cut and (model.sockets or not (model.foreign or model.reliable or model.fifo))
     if family == "links.hold":
         return tolerance.cut and model.holds
-    if family in ("power", "upgrade") and not model.foreign:
+    if family in ("power", "upgrade", "corruption") and not model.foreign:
         return False
     if family in STOPS:
         return limit(family, tolerance) > 0
@@ -101,6 +101,7 @@ def limit(family: Family, tolerance: Tolerance) -> int:
         "disk.torn": kill * tolerance.torn,
         "power": _number(tolerance.power),
         "upgrade": 1,
+        "corruption": min(1, kill),
         "members": min(_number(tolerance.members), kill),
     }.get(family, 0)
 
@@ -188,8 +189,8 @@ def _unpromised(
     asked: Sequence[str], model: FaultModel, within: Sequence[str], beyond_tolerance: bool
 ) -> Iterator[str]:
     """The refusals of faults that the system does not promise to survive, the most helpful first."""
-    if not beyond_tolerance and "power" in within and {"disk.reorder", "disk.torn"}.intersection(asked):
-        yield "disk.reorder and disk.torn are for simulated disks: use power for a database"
+    if "power" in within and (torn := [name for name in ("disk.reorder", "disk.torn") if name in {*asked} - {*within}]):
+        yield f"{', '.join(torn)} is not in this database's `Tolerance`: use power, which tears simulated writes too"
     for name, promise in _PROMISES.items():
         if name in asked and (beyond_tolerance or name not in within):
             yield f"{name} tests {promise}: leave it out"

@@ -13,6 +13,8 @@ from .words import plain
 
 LOST_CHANGES: Final = re.compile(r" \(unsynced changes of (.*) lost\)$")
 """The end of the detail of a kill at which files lost changes (nemesis/effects.py:lost_changes)."""
+DAMAGE: Final = re.compile(r" \(damaged (.*)\)$")
+"""The end of the detail of the fault `corruption`."""
 
 _DONE: Final = {
     "kill": "killed",
@@ -21,6 +23,7 @@ _DONE: Final = {
     "disk.loss": "killed with the loss of all data on disk",
     "disk.reorder": "killed, and any of the unsynced writes may survive",
     "disk.torn": "killed, and an unsynced write may be torn",
+    "corruption": "killed",
     "members": "removed from the cluster",
     "power": "about to lose power",  # The fault begins when the disk stalls, and the server still answers then.
 }
@@ -93,7 +96,9 @@ def fault_sentence(family: str, targets: str) -> str:
     if lost := LOST_CHANGES.search(targets):
         killed = fault_sentence(family, targets[: lost.start()])
         loses = "will lose" if family == "power" else "loses"
-        return f"{killed}, and the disk {loses} unsynced changes of {plain(lost[1], 160)}"
+        return f"{killed}, and the disk {loses} unsynced changes of {plain(lost[1], 240)}"
+    if damage := DAMAGE.search(targets):
+        return f"{fault_sentence(family, targets[: damage.start()])}, and a file is damaged: {plain(damage[1], 240)}"
     if family in _DONE and re.fullmatch(r"\w[\w ./-]*", targets):
         *most, last = targets.split()
         return f"{', '.join(most)} and {last} are {_DONE[family]}" if most else f"{last} is {_DONE[family]}"

@@ -64,7 +64,10 @@ class Tolerance:
         lose: Number of disks that may be lost in a run. If the fault model has `spare_disk`, the number that may be
             lost at the same time.
         reorder: Whether a kill may keep any subset of the unsynced writes. Otherwise it keeps only a prefix.
-        torn: Whether the last write that survives a kill may be incomplete.
+            For a simulated database it allows the fault `disk.reorder`, and lets each power failure leave zeros in
+            place of appended data.
+        torn: Whether the last write that survives a kill may be incomplete. For a simulated database it allows
+            the fault `disk.torn`. Its fault `power` tears writes even without this.
         drift: How much faster or slower clocks may run. 0.01 is one percent.
         jump: How far clocks may jump, in nanoseconds.
         power: For databases, the number of servers that may lose power at the same time. It may exceed `kill`.

@@ -87,7 +87,7 @@ def require_families(able: Abilities, test: Test, families: Collection[str]) -> 
         raise UsageError("faults: members is for databases that Splitbrain starts on this machine: leave it out")
     if "upgrade" in families and not test.upgrade:
         raise UsageError("faults: upgrade needs two versions: give --upgrade OLD:NEW")
-    disks = [family for family in (*DISKS, "power") if family in families]
+    disks = [family for family in (*DISKS, "power", "corruption") if family in families]
     if disks and not able.database:
         raise UsageError(f"faults: {', '.join(disks)} is for databases: use families of disk.* here")
 

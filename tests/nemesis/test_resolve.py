@@ -201,3 +201,19 @@ def test_no_fault_exceeds_the_model(
         assert len(down | killed | stopped) <= max(kill, pause)
     else:
         assert unit.downgraded or not (cluster.up - cluster.paused)
+
+
+def test_only_one_of_at_least_three_servers_is_damaged_in_a_run() -> None:
+    model = FaultModel(groups={"server": Tolerance(kill=2)}, liveness=None, note="", foreign=True)
+
+    def damaged(names: str, before: str = "", down: str = "") -> tuple[str, ...]:
+        groups = dict.fromkeys(names, "server")
+        servers = Cluster(groups=groups, clients=(), up=frozenset(names) - {down}, lost=frozenset(before))
+        return resolve(
+            Fault(unit=0, family="corruption", at=0, lasts=1, on="all"), servers, model, random.Random(1)
+        ).nodes
+
+    assert len(damaged("abcde")) == 1
+    assert damaged("abcde", before="c") == ("c",)
+    assert damaged("abcde", before="c", down="c") == ()
+    assert damaged("ab") == ()

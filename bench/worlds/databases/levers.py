@@ -1,6 +1,8 @@
 """The levers of a database's world (nemesis/levers.py): its servers, their clocks and files, and the network."""
 
 from collections.abc import Callable, Mapping
+from pathlib import Path
+from random import Random
 
 from splitbrain.nemesis.family import DISKS, Family
 from splitbrain.nemesis.fault import Effect, Fault
@@ -11,6 +13,8 @@ from ..processes.networks.network import FaultyNetwork
 from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
 from ..processes.supervisor import Supervisor
+from ..tracer.disk import TracedDisk
+from .corruption import corrupt, stored_files
 from .members import Members
 from .server import Server
 
@@ -26,6 +30,13 @@ class DatabaseSupervisor(Supervisor[Server]):
         self._recorder = recorder
         self._failing: dict[tuple[str, int], tuple[Effect, int]] = {}
         """The effect of each fault of a disk, and the disk's count of failed calls when the fault began."""
+        self._prepared: dict[str, Mapping[Path, int]] = {}
+        """The files that each server had before its first start."""
+
+    def start(self, name: str) -> None:
+        if name not in self._prepared:
+            self._prepared[name] = stored_files(self._directory(name))
+        super().start(name)
 
     def kill(self, name: str, family: Family) -> None:
         if family == "members":
@@ -77,6 +88,14 @@ class DatabaseSupervisor(Supervisor[Server]):
 
     def drop_writes(self, name: str) -> list[str]:
         return self.seen[name].drop_writes()
+
+    def corrupt(self, name: str, random: Random) -> str:
+        return corrupt(self._directory(name), self._prepared[name], random)
+
+    def _directory(self, name: str) -> Path:
+        """Traced programs know their directory by another name than the bench does."""
+        server = self.seen[name]
+        return server.disk.directory if isinstance(server.disk, TracedDisk) else server.site.directory
 
 
 class PacketLinks:

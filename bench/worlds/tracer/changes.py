@@ -10,7 +10,7 @@ from struct import Struct
 from typing import Final
 
 _RECORD: Final = Struct("=7Q")
-_WRITE, _ENTRY, _SYNC = range(3)
+_WRITE, _ENTRY, _SYNC, _UNWRITTEN = range(4)
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,17 @@ class DirectorySync:
     directory: int
 
 
-Change = Overwrite | Relink | DirectorySync
+@dataclass(frozen=True)
+class UnwrittenPage:
+    """A sync of the page at `start` has failed. The file shows its new content, but the disk still has `on_disk`."""
+
+    number: int
+    file: int
+    start: int
+    on_disk: bytes
+
+
+Change = Overwrite | Relink | DirectorySync | UnwrittenPage
 
 
 def decode(records: bytes) -> list[Change]:
@@ -60,6 +70,8 @@ def decode(records: bytes) -> list[Change]:
             changes.append(Overwrite(number, inode, first, second, third, records[start:end]))
         elif kind == _ENTRY:
             changes.append(Relink(number, inode, os.fsdecode(records[start:end]), first, second, bool(third)))
+        elif kind == _UNWRITTEN:
+            changes.append(UnwrittenPage(number, inode, first, records[start:end]))
         else:
             changes.append(DirectorySync(number, inode))
     return sorted(changes, key=lambda change: change.number)

@@ -27,6 +27,8 @@ class TracedDisk:
         self._number = number
         self._name = name
         self._has_journal = has_journal
+        self.leaves_holes = False
+        """Whether a power failure may leave zeros in place of appended data."""
         self._mounts = 0
         self._is_mounted = False
         self._failing = (0.0, 0.0)
@@ -56,14 +58,19 @@ class TracedDisk:
         return self._tracer.fail(self._number, *self._failing)
 
     def lose_unsynced(self, family: Family) -> list[str]:
-        """Lose changes as this family of faults does. The machine must be down. Returns the paths that have changed."""
+        """Lose changes as this family of faults does. The machine must be down.
+
+        Returns the paths that have changed, each perhaps with its loss, as in `log (torn: 3 of 40 sectors)`.
+        """
         if not self._is_mounted:
             return []
         self._is_mounted = False
         if family != "disk.loss":
             self._simulation.mapped.update(self._mapped_files())
         changes = self._tracer.unsynced(self._number)
-        return cut_power(self.directory, self._simulation.workspace / REMOVED, changes, family, self._draw)
+        removed = self._simulation.workspace / REMOVED
+        losses = cut_power(self.directory, removed, changes, family, self._draw, holes=self.leaves_holes)
+        return [f"{path} ({loss})" if loss else path for path, loss in losses.items()]
 
     def _mapped_files(self) -> list[str]:
         inodes = self._tracer.mapped(self._number)

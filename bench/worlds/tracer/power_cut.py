@@ -1,7 +1,8 @@
-"""Leaves a real directory as a power cut may leave it, by the model that the files of services follow too.
+"""Leaves a real directory as a power cut may leave it.
 
 1. The unsynced changes are undone, newest first. This gives the durable state, and the bytes of each write.
-2. They are put into a `FileLog`, oldest first, and `after_kill` decides which of them survive.
+2. Some of them are chosen to survive. For the family `power` these are sectors (sectors.py). For the others they are
+   whole writes, by the model that the files of services follow too (`FileLog` and `after_kill`).
 3. The changes that survive are made again.
 
 Only the bytes and names that unsynced changes concern are touched, so the size of the files does not matter.
@@ -9,11 +10,14 @@ Only the bytes and names that unsynced changes concern are touched, so the size 
 
 import os
 import shutil
-from collections.abc import Callable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby
 from pathlib import Path
+from random import Random
 from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
 
 from splitbrain.nemesis.disk_after_kill import after_kill
 from splitbrain.nemesis.family import Family
@@ -21,16 +25,36 @@ from splitbrain.systems.file_log import FileLog, Write
 from splitbrain.systems.file_tree import DIRECTORY, FILE, ROOT, Entry, Names, Tree
 from splitbrain.systems.storage import Disk, NodeStorage
 
-from .changes import Change, DirectorySync, Overwrite, Relink
+from .changes import Change, DirectorySync, Overwrite, Relink, UnwrittenPage
+from .sectors import SECTOR, Piece, pieces_of, some_of
+
+NO_DATA: Final = 1 / 3
+"""The share of power failures that keep no unsynced data at all."""
+HOLES: Final = 1 / 2
+"""The share of power failures in which sizes overtake data, where they may."""
+
+
+class _Survivors(NamedTuple):
+    tree: Tree
+    writes: Sequence[Write]
+    losses: dict[int, str]
+    """The files that have lost data, each with some words on how, or ""."""
 
 
 def cut_power(
-    directory: Path, removed: Path, changes: Sequence[Change], family: Family, draw: Callable[..., float]
-) -> list[str]:
-    """Lose some of these changes. Returns the paths below `directory` that have lost a write, or have another file.
+    directory: Path,
+    removed: Path,
+    changes: Sequence[Change],
+    family: Family,
+    draw: Callable[..., float],
+    *,
+    holes: bool = False,
+) -> dict[str, str]:
+    """Lose some of these changes. Returns the paths below `directory` that have lost a write, or have another file,
+    each with some words on the loss, or "".
 
     `removed` has each file that has lost a name, under the number of that change. No program may use the directory.
-    `family` and `draw` are those of `after_kill`.
+    `family` and `draw` are those of `after_kill`. With `holes`, `power` may leave zeros in place of appended data.
     """
     changes = _below_root(changes, directory.stat().st_ino)
     seen = Tree()
@@ -42,25 +66,80 @@ def cut_power(
 
     durable = _before_relinks(seen, [change for change in changes if isinstance(change, Relink)])
     if durable is None:  # somebody has changed names unseen, so in doubt all is kept
-        return []
+        return {}
     overwrites = [change for change in changes if isinstance(change, Overwrite)]
     written = {each.number: _undo(each, files[each.file]) for each in overwrites[::-1] if _can_edit(files, each.file)}
 
-    kept = _log_of(after_kill(_replay(durable, changes, written), family, draw))
-    for write in kept.writes:
-        _redo(write, files[write.file])
+    if family == "power":
+        kept = _surviving_sectors(durable, changes, written, Random(draw()), holes)
+    else:
+        log = _log_of(after_kill(_replay(durable, changes, written), family, draw))
+        kept = _Survivors(log.tree, log.writes, {write.file: "" for write in {*written.values()} - {*log.writes}})
+    unwritten = [page for page in changes if isinstance(page, UnwrittenPage) and _can_edit(files, page.file)]
+    losses = kept.losses | dict.fromkeys(_restore(unwritten, kept.writes, files), "a sync of it had failed")
+    for file, writes in groupby(kept.writes, lambda write: write.file):
+        _redo(writes, files[file])
     _arrange(directory, seen, kept.tree, files)
 
-    damaged = {write.file for write in {*written.values()} - {*kept.writes}}
     before, after = {*seen.walk()}, {*kept.tree.walk()}
-    return sorted({path for path, inode in before | after if inode in damaged or (path, inode) not in before & after})
+    renamed = {path: "its name" * (family == "power") for path, _ in before ^ after}
+    return dict(sorted(({path: losses[inode] for path, inode in after if inode in losses} | renamed).items()))
+
+
+def _surviving_sectors(
+    durable: Tree, changes: Sequence[Change], written: dict[int, Write], random: Random, holes: bool
+) -> _Survivors:
+    """A journal keeps the changes of names in their order. Data does not go through it, and so is drawn apart."""
+    names = _replay(durable, changes, {})
+    names.crash(random.choice((0, names.unsynced, random.randint(0, names.unsynced))))
+
+    holes = holes and random.random() < HOLES
+    sizes: dict[int, int] = {}
+    pieces: defaultdict[int, list[Piece]] = defaultdict(list)
+    for change in changes:
+        if isinstance(change, Overwrite) and change.number in written:
+            sizes.setdefault(change.file, change.size_before)
+            pieces[change.file] += pieces_of(change, written[change.number], holes=holes)
+    kept = [] if random.random() < NO_DATA else some_of([(sizes[file], pieces[file]) for file in pieces], random)
+
+    kept_of = {file: [*own] for file, own in groupby(kept, lambda piece: piece.write.file)}
+    losses = {file: _loss(own, kept_of.get(file, [])) for file, own in pieces.items() if own != kept_of.get(file, [])}
+    return _Survivors(_log_of(names).tree, [piece.write for piece in kept], losses)
+
+
+def _loss(pieces: Sequence[Piece], kept: Sequence[Piece]) -> str:
+    """Some words on what a file has lost, such as `torn: 3 of 40 sectors`."""
+    sectors = {piece.sector for piece in pieces if piece.write.data}
+    lost = {piece.sector for piece in {*pieces} - {*kept} if piece.write.data}
+    if not lost:
+        return "its size"
+    counted = f"{len(sectors):,} sector{'s' * (len(sectors) > 1)}"
+    return f"torn: {len(lost):,} of {counted}" if kept else counted
+
+
+def _restore(unwritten: Sequence[UnwrittenPage], kept: Sequence[Write], files: dict[int, Path]) -> set[int]:
+    """Put back what the disk has of pages whose sync has failed. Returns the files that change by this.
+
+    A sector that a later write has brought to the disk has all that the cache had.
+    """
+    rewritten = {(write.file, write.start // SECTOR) for write in kept if write.data}
+    changed = set()
+    for page in unwritten:
+        with files[page.file].open("r+b", buffering=0) as file:
+            for start in range(page.start, page.start + len(page.on_disk), SECTOR):
+                cached = os.pread(file.fileno(), SECTOR, start)
+                on_disk = page.on_disk[start - page.start :][: len(cached)]
+                if on_disk != cached and (page.file, start // SECTOR) not in rewritten:
+                    os.pwrite(file.fileno(), on_disk, start)
+                    changed.add(page.file)
+    return changed
 
 
 def _below_root(changes: Sequence[Change], root: int) -> list[Change]:
     """The changes, with the number that a `Tree` has for its root in place of the root's inode."""
     return [
-        replace(change, directory=ROOT) if not isinstance(change, Overwrite) and change.directory == root else change
-        for change in changes
+        replace(each, directory=ROOT) if isinstance(each, Relink | DirectorySync) and each.directory == root else each
+        for each in changes
     ]
 
 
@@ -109,13 +188,14 @@ def _undo(overwrite: Overwrite, path: Path) -> Write:
     return Write(overwrite.file, start if data else size, data, size)
 
 
-def _redo(write: Write, path: Path) -> None:
+def _redo(writes: Iterable[Write], path: Path) -> None:
     """The same as `Write.apply`, for a real file."""
     with path.open("r+b") as file:
-        end = max(file.seek(0, os.SEEK_END), write.start + len(write.data))
-        file.seek(write.start)
-        file.write(write.data)
-        file.truncate(min(end, write.size))
+        for write in writes:
+            end = max(file.seek(0, os.SEEK_END), write.start + len(write.data))
+            file.seek(write.start)
+            file.write(write.data)
+            file.truncate(min(end, write.size))
 
 
 def _log_of(disk: Disk) -> FileLog:

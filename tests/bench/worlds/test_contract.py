@@ -37,7 +37,7 @@ EVERYWHERE = {"kill", "pause", "crash", "clients.timeout"}
 OF_MESSAGES = {"partition", "links.hold", *(family for family in FAMILIES if family.startswith("messages."))}
 OF_PROCESSES = {"cpu.slow", "files.limit"}
 OF_NODES = {*EVERYWHERE, *OF_MESSAGES, *STORAGE, *CLOCKS, "admin"}
-OF_DATABASES = {*EVERYWHERE, *OF_PROCESSES, *CLOCKS, *DISKS, "power"}
+OF_DATABASES = {*EVERYWHERE, *OF_PROCESSES, *CLOCKS, *DISKS, "power", "corruption"}
 NOT_OF_WORLDS = {"admin", "patient-clients"}
 """The system and the runner carry these out, so a plan may have them in any world."""
 
@@ -77,7 +77,9 @@ CASES = {
         for name in ("proxies", "namespaces")
     },
     "traced-databases": Case(
-        "traced databases", "contract_store:system --world simulated", OF_DATABASES - OF_PROCESSES | CARRIED["proxies"]
+        "traced databases",
+        "contract_store:system --world simulated",
+        OF_DATABASES - OF_PROCESSES | CARRIED["proxies"] | {"disk.reorder", "disk.torn"},
     ),
     "maelstrom": Case(
         "maelstrom",
@@ -187,7 +189,7 @@ def plan_with_all(case: Case) -> list[Fault]:
     A system need not survive a damaged disk: Raft may crash when it reads a torn write, and that ends the run. So the
     faults that damage a disk come last, and their servers stay down until the heal.
     """
-    damaging = ("disk.loss", "disk.torn")
+    damaging = ("corruption", "disk.loss", "disk.torn")
     final = ("crash", *damaging)
     order = sorted(case.able, key=lambda family: (family in final, FAMILIES[family].kills, family))
     plan = [fault(family, unit, case.lasts) for unit, family in enumerate(order)]

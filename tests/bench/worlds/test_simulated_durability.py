@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from traced import PROGRAMS, needs_tracer
 
 from splitbrain import Fault, RunResult, Test, Trigger, run
@@ -120,6 +121,14 @@ def test_the_events_say_when_the_power_fails_and_leave_out_faults_that_hit_nobod
 def test_a_warning_names_the_files_that_a_power_failure_cannot_test(variant: str, family: str, files: list) -> None:
     warnings = database(variant, faults(family, [("complete", "write")], SECOND)).record.warnings
     assert [each.rpartition(": ")[2] for each in warnings if "mapped for writing" in each] == files
+
+
+@pytest.mark.parametrize(("world", "says"), [("simulated", "unsynced changes of n1/"), ("local", "only killed")])
+def test_torn_writes_of_a_database_happen_or_are_said_not_to(world: str, says: str) -> None:
+    torn = Fault(family="disk.torn", on="n1", at="500ms", lasts="100ms")
+    swarm = Test("variants:plain", world=world, seed=1, time="1s", rate=50, beyond_tolerance=True, trials=False)
+    [effect] = run(swarm, recording=Recording((replace(torn, unit=0),), "")).record.effects
+    assert says in effect.detail + effect.downgraded
 
 
 def test_a_repeat_keeps_the_files_of_servers_that_the_first_run_did_not_keep(tmp_path: Path) -> None:

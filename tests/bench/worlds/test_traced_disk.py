@@ -2,6 +2,7 @@
 
 import os
 import runpy
+import subprocess
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import chdir, closing
@@ -36,6 +37,8 @@ def share_kept(share: float) -> Callable[..., float]:
 
 
 ALL_KEPT = share_kept(0.999999)
+FAILING = {"fail syncs": (1, 0), "be full": (0, 1), "work": (0, 0)}
+"""The lines with which a program sets the shares of syncs and writes that fail."""
 
 
 def files_in(folder: Path) -> Files:
@@ -69,12 +72,15 @@ class Machine:
         while time is not None:
             self.slices.append(done := self.tracer.advance(0, time, 0))
             assert not done.code, self.folder.with_suffix(".log").read_text()
+            if (asked := done.output.decode().strip()) in FAILING:
+                self.tracer.fail(0, *FAILING[asked])
             time = None if until(done) else done.next
         return b"".join(each.output for each in self.slices).decode()
 
-    def cut(self, draw: Callable[..., float] = nothing_kept, family: Family = "power") -> Files:
+    def cut(self, draw: Callable[..., float] = nothing_kept, family: Family = "kill", *, holes: bool = False) -> Files:
         self.tracer.kill(0)
-        self.lost = cut_power(self.folder, self.folder.parent / REMOVED, self.tracer.unsynced(0), family, draw)
+        changes = self.tracer.unsynced(0)
+        self.lost = cut_power(self.folder, self.folder.parent / REMOVED, changes, family, draw, holes=holes)
         return files_in(self.folder)
 
 
@@ -133,7 +139,7 @@ def test_if_nothing_is_lost_the_files_are_those_of_linux(start: Start, tmp_path:
         machine = random_program(start, seed, *["syncs"] * (seed % 2))
         assert machine.run() == linux.output, seed
         assert machine.cut(ALL_KEPT) == linux.states[-1], seed
-        assert machine.lost == []
+        assert machine.lost == {}
 
 
 def test_without_syncs_the_files_are_as_linux_had_them_after_some_call(
@@ -157,7 +163,7 @@ def test_with_a_journal_the_synced_content_and_the_names_before_the_last_sync_st
         assert machine.cut() == on_linux(tmp_path / f"linux{seed}", seed, syncs=True).synced, seed
 
 
-@pytest.mark.parametrize("family", ["disk.reorder", "disk.torn"])
+@pytest.mark.parametrize("family", ["disk.reorder", "disk.torn", "power"])
 def test_any_part_of_the_changes_can_be_lost(family: Family, start: Start, share: float) -> None:
     for seed in range(300, 300 + int(10 * share)):
         machine = random_program(start, seed)
@@ -175,6 +181,11 @@ libc = ctypes.CDLL(None)
 libc.mmap.restype = ctypes.c_void_p
 def opened(flags=0, path="d/b"): return os.open(path, os.O_RDWR | flags)
 def sync_folder(path): os.fsync(os.open(path, os.O_RDONLY))
+def ask(words): print(words, flush=True); time.sleep(1)
+def fails(call, *arguments):
+    try: call(*arguments)
+    except OSError as error: return error.errno
+def fail_sync(f, sync=os.fsync): ask("fail syncs"); assert fails(sync, f) == 5; ask("work")
 def aio(f, data=None, waits=True):  # writes the data, or else syncs
     libc.syscall(206, 1, ctypes.byref(context := ctypes.c_long()))
     buffer = ctypes.cast(data, ctypes.c_void_p).value or 0
@@ -187,14 +198,18 @@ KEPT = {
     "fsync in a child": "os.write(opened(), b'newer'); os.wait() if os.fork() else os.fsync(opened())",
     "sync": "os.write(opened(), b'newer'); os.sync()",
     "syncfs": "os.write(f := opened(), b'newer'); libc.syncfs(f)",
-    "sync_file_range": "os.write(f := opened(), b'newer'); libc.sync_file_range(f, 0, 0, 7)",
     "O_DSYNC": "os.write(opened(os.O_DSYNC), b'newer')",
     "O_SYNC after a plain write": "os.write(opened(), b'wrong'); os.write(opened(os.O_SYNC), b'newer')",
     "RWF_DSYNC": "os.pwritev(opened(), [b'newer'], 0, os.RWF_DSYNC)",
     "AIO with O_DSYNC": "aio(opened(os.O_DSYNC), b'newer')",
     "AIO with its fsync": "aio(opened(), b'newer'); aio(opened())",
-    "mapping": "os.ftruncate(f := opened(os.O_TRUNC), 5); mmap.mmap(f, 5)[:] = b'newer'",
-    "write to a mapped file": "m = mmap.mmap(f := opened(), 5); os.write(f, b'newer')",
+    "msync": "m = mmap.mmap(opened(), 5); m[:] = b'newer'; m.flush()",
+    "fsync of a mapped file": "m = mmap.mmap(f := opened(), 5); m[:] = b'newer'; m.close(); os.fsync(f)",
+    "sync of a mapped file": "mmap.mmap(opened(), 5)[:] = b'newer'; os.sync()",
+    "msync of a write": "m = mmap.mmap(f := opened(), 5); os.write(f, b'newer'); m.flush()",
+    "O_DSYNC to a mapped file": "m = mmap.mmap(f := opened(os.O_DSYNC), 5); os.write(f, b'newer')",
+    "sync after a failed sync and a new write": """
+os.write(f := opened(), b'newe'); fail_sync(f); os.write(f, b'r'); os.fsync(f)""",
     "msync after mprotect": """
 p = ctypes.c_void_p(libc.mmap(None, 5, mmap.PROT_READ, mmap.MAP_SHARED, f := opened(), 0))
 os.write(f, b'wrong'); libc.mprotect(p, 5, 3); libc.memcpy(p, b'newer', 5); assert libc.msync(p, 5, 4) == 0""",
@@ -213,6 +228,19 @@ os.write(opened(), b'newer'); f = opened(path='a'); [os.write(f, b'x') for _ in 
 }
 LOST = {
     "no sync": "os.write(opened(), b'newer')",
+    "sync_file_range": "os.write(f := opened(), b'newer'); libc.sync_file_range(f, 0, 0, 7)",
+    "mapping": "mmap.mmap(opened(), 5)[:] = b'newer'",
+    "mapping after a truncation": "os.ftruncate(f := opened(os.O_TRUNC), 5); mmap.mmap(f, 5)[:] = b'newer'",
+    "mapping, a write and a truncation": """
+m = mmap.mmap(f := opened(), 5); m[:3] = b'new'; os.pwrite(f, b'est', 3); m[4] = 0; os.ftruncate(f, 2)""",
+    "MS_ASYNC": """
+p = ctypes.c_void_p(libc.mmap(None, 5, 3, mmap.MAP_SHARED, opened(), 0))
+libc.memcpy(p, b'newer', 5); assert libc.msync(p, 5, 1) == 0""",
+    "msync of another file": "mmap.mmap(opened(), 5)[:] = b'newer'; mmap.mmap(opened(path='a'), 5).flush()",
+    "sync after a failed sync": "os.write(f := opened(), b'newer'); fail_sync(f); os.fsync(f); os.sync()",
+    "write after a failed sync": "os.write(f := opened(), b'new'); fail_sync(f); os.write(f, b'ly')",
+    "msync after a failed one": """
+m = mmap.mmap(opened(), 5); m[:] = b'newer'; fail_sync(None, lambda _: m.flush()); m.flush()""",
     "sync of another file": "os.write(opened(), b'newer'); os.fsync(opened(path='a'))",
     "sync of its directory": "os.write(opened(), b'newer'); sync_folder('d')",
     "sync before": "os.fsync(f := opened()); os.write(f, b'newer')",
@@ -251,6 +279,67 @@ def test_a_slice_ends_where_a_kill_matters(moment: object, written: bytes, durab
     assert machine.run(until=lambda done: done.moment == moment) == "early"
     assert files_in(machine.folder)["d/b"] == written
     assert machine.cut()["d/b"] == durable
+
+
+def test_msync_covers_only_its_pages(start: Start) -> None:
+    program = "m = mmap.mmap(opened(path='a'), 6000); m[:] = b'new' * 2000; m.flush(4096, 1)"
+    machine = start("-c", PRELUDE + program)
+    machine.run()
+    assert machine.cut()["a"] == (b"old" * 2000)[:4096] + (b"new" * 2000)[4096:]
+
+
+def test_a_failed_sync_leaves_zeros_in_place_of_appended_pages(start: Start) -> None:
+    program = """
+f = opened(os.O_TRUNC); os.write(f, b'a' * 5000); fail_sync(f)
+assert os.pread(f, 9000, 0) == b'a' * 5000; os.write(f, b'b'); os.fsync(f)"""
+    machine = start("-c", PRELUDE + program)
+    machine.run()
+    assert machine.cut()["d/b"] == bytes(4096) + b"a" * 904 + b"b"
+    assert machine.lost == {"d/b": "a sync of it had failed"}
+
+
+def test_a_write_with_o_direct_needs_a_sync(start: Start) -> None:
+    program = "m = mmap.mmap(-1, 4096); m[0] = 1; fails(lambda: print(os.write(opened(os.O_DIRECT), m)))"
+    machine = start("-c", PRELUDE + program)
+    if not machine.run():
+        pytest.skip("this file system has no O_DIRECT")
+    assert machine.cut()["d/b"] == b"older"
+
+
+def test_a_write_with_o_dsync_can_be_torn_until_it_returns(start: Start) -> None:
+    machine = start("-c", PRELUDE + "os.write(opened(os.O_DSYNC, 'a'), b'new' * 2000); print('late')")
+    machine.tracer.stall(0)
+    assert machine.run() == ""
+    assert [(change.start, change.count) for change in machine.tracer.unsynced(0)] == [(0, 6000)]
+
+
+def test_a_full_disk_refuses_only_the_calls_that_need_more_space(start: Start) -> None:
+    program = """
+f, sparse, kept = opened(), opened(os.O_CREAT, 'x'), opened(os.O_CREAT, 'y')
+os.posix_fallocate(f, 0, 1 << 20); os.ftruncate(sparse, 1 << 20)
+libc.fallocate(kept, 1, ctypes.c_long(0), ctypes.c_long(9000)); ask("be full")
+for file, start in (f, 0), (f, 1 << 19), (opened(path='a'), 100), (kept, 0):
+    assert os.pwrite(file, bytes(5000), start) == 5000
+os.posix_fallocate(f, 0, 1 << 20); os.ftruncate(kept, 0)
+for file, start in (f, (1 << 20) - 1), (opened(path='a'), 6000), (sparse, 1 << 19), (kept, 0):
+    assert fails(os.pwrite, file, bytes(5000), start) == 28
+assert fails(os.posix_fallocate, f, 0, 2 << 20) == 28; print('done')"""
+    assert start("-c", PRELUDE + program).run().endswith("done\n")
+
+
+def test_the_times_of_files_and_directories_change_as_on_linux(start: Start, tmp_path: Path) -> None:
+    program = """
+PATHS = '.', 'd', 'd/e', 'a'
+for call in ("opened(os.O_CREAT, 'd/x')", "opened(os.O_CREAT)", "os.write(opened(), b'x')", "os.rename('d/x', 'd/e/x')",
+             "os.unlink('d/e/x')", "os.mkdir('x')", "fails(os.mkdir, 'd/e')", "os.rmdir('x')", "os.link('a', 'd/x')"):
+    for path in PATHS: os.utime(path, (10**7, 10**8))
+    exec(call)
+    print(call, [(os.stat(path).st_atime, abs(os.stat(path).st_mtime - time.time()) < 1e6) for path in PATHS])
+os.mkdir('y'); os.symlink('y', 'z'); os.utime('z', (3, 4), follow_symlinks=False)
+print(abs(os.stat('y').st_mtime - time.time()) < 1e6, os.lstat('z').st_mtime)"""
+    program = PRELUDE + program
+    linux = subprocess.run((*PYTHON, "-c", program), cwd=filled(tmp_path / "linux"), capture_output=True, check=True)
+    assert start("-c", program).run() == linux.stdout.decode()
 
 
 def test_syncs_take_different_times_unless_they_have_nothing_to_do(start: Start) -> None:

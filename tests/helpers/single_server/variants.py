@@ -20,8 +20,8 @@ while not flag[0]: pass
 """
 """A process that waits for another one without a system call."""
 
-MAP = 'import mmap; file = open("index", "w+b"); file.truncate(8); mmap.mmap(file.fileno(), 8)[0] = 1'
-"""A process that writes to a file through memory."""
+MAP = 'import mmap; f = open("index", "w+b"); f.write(bytes(65 << 20)); mmap.mmap(f.fileno(), 8)[0] = 1'
+"""A process that writes through memory to a file that is too large for the tracer to watch."""
 
 DEAF = 'import socket, time; listener = socket.create_server(("", 7000)); time.sleep(1000)'
 """A server that listens, and never answers."""

@@ -7,14 +7,13 @@
 #include <climits>
 #include <deque>
 
-#include "node.hpp"
+#include "space.hpp"
 
 namespace tracer {
 
-using Inode = std::pair<dev_t, ino_t>;
-
 // Beyond these limits the oldest changes become durable, as Linux too writes them back in the end.
 constexpr size_t most_changes = 4096, most_bytes = 64 << 20;
+constexpr size_t most_watched = 128;  // mapped files; each takes a descriptor
 
 // A file that loses a name gets another one in this folder of the workspace. So it can be put back, and no new file
 // gets its inode. Programs do not see these links in a file's count.
@@ -39,8 +38,11 @@ struct Write {
     ino_t file;
     Word start, count, size_before;
     std::string replaced;  // the bytes from `start` on that the file has lost
+    bool is_direct = false;
 
     size_t weight() const { return std::max<size_t>(count, replaced.size()); }
+    bool changes_size() const { return !count || start + count > size_before; }
+    Range range() const { return count ? Range{start, start + count} : Range{start}; }
 };
 
 // A name in a directory stood for one inode, and now stands for another. 0 is none.
@@ -68,6 +70,14 @@ struct DiskErrors {
     Word syncs = 0, writes = 0, count = 0;
 };
 
+// The path by which the tracer can open the file of one of its descriptors anew.
+inline std::string path_of(const Descriptor& file) { return "/proc/self/fd/" + std::to_string(*file); }
+
+// The program's own descriptor may be for writing only, and its position must not move.
+inline Descriptor reader_of(const Descriptor& file) {
+    return Descriptor(open(path_of(file).c_str(), O_RDONLY | O_CLOEXEC));
+}
+
 // Files are known by their inodes alone. If one of another device has the same, a sync of it only keeps more.
 class Disk {
 public:
@@ -77,9 +87,10 @@ public:
     DiskErrors errors;
     bool is_stalled = false;  // whether it has stopped, so that no sync returns
     Time blocked_until = 0;   // changes of files and names wait until this time
+    Time syncs_until = 0;     // when the last sync that has begun will end
     Moment moment = Moment::none;
     std::set<pid_t> let_through;   // the threads that were held before a call, and now repeat it
-    std::map<ino_t, bool> mapped;  // the files with shared mappings, and whether one of these can be written
+    std::map<ino_t, bool> mapped;  // the files with shared mappings, and whether writes through these go unseen
 
     void add(Write write) {
         Word change = next_change();
@@ -98,8 +109,58 @@ public:
 
     // Makes the writes to the file durable that came before the change `until`.
     void keep_writes(ino_t file, Word until = next_change()) {
-        while (by_file_.count(file) && by_file_[file].front() < until) drop_write(by_file_[file].front());
+        while (by_file_.count(file) && by_file_[file].front() < until) keep_write(by_file_[file].front());
     }
+
+    // The file changes in a way that the disk does not follow. In doubt all its content is kept.
+    void keep_file(ino_t file) {
+        keep_writes(file);
+        unwritten_.erase(file);
+        if (watched_.erase(file)) mapped[file] = true;
+    }
+
+    // A new file may have the inode of an earlier one.
+    void forget(ino_t file) {
+        mapped.erase(file);
+        unwritten_.erase(file);
+    }
+
+    // Mapped files
+
+    // The file is about to be mapped for writing.
+    void watch(const Descriptor& file) {
+        ino_t inode = inode_of(file);
+        if (mapped[inode] || watched_.count(inode)) return;
+        for (auto each = watched_.begin(); each != watched_.end();)
+            each = each->second.is_removed() ? watched_.erase(each) : std::next(each);
+        Descriptor reader = reader_of(file);
+        bool can_watch = reader && watched_.size() < most_watched;
+        if (!watched_.emplace(inode, std::move(reader)).first->second.look() || !can_watch) keep_file(inode);
+    }
+
+    MappedFile* watched(ino_t file) {
+        auto found = watched_.find(file);
+        return found == watched_.end() ? nullptr : &found->second;
+    }
+
+    // Adds a write for each page that was changed through a mapping. This must precede a write, and a sync.
+    void note_mapped_writes(ino_t inode, Range range = {}) {
+        MappedFile* file = watched(inode);
+        if (!file) return;
+        std::optional<Pages> changed = file->look(range);
+        if (!changed) return keep_file(inode);
+        Word size = file->size();
+        for (auto& [start, before] : *changed) {
+            Word count = std::min(file_page, size - start);
+            add(Write{inode, start, count, size, before.substr(0, count)});
+        }
+    }
+
+    void note_mapped_writes() {
+        for (auto [file, is_unseen] : mapped) note_mapped_writes(file);
+    }
+
+    // Syncs
 
     // Whether a sync of this file or directory would have nothing to do.
     bool is_clean(ino_t inode, bool is_directory) const {
@@ -108,20 +169,43 @@ public:
     }
 
     // A sync of a file or directory has ended. It covers only the changes before it began.
-    void finish_sync(ino_t inode, bool is_directory, Word began) {
-        keep_writes(inode, began);
+    void finish_sync(ino_t inode, bool is_directory, Word began, Range range = {}) {
+        for (Word change : covered(inode, began, range)) keep_write(change);
         if (has_journal) return keep_names(began);
         if (is_directory && !names_.empty()) add(began, Names{{}, inode});
     }
 
-    void keep_all(Word until = next_change()) {
-        while (!writes_.empty() && writes_.begin()->first < until) drop_write(writes_.begin()->first);
+    // After a failed sync, Linux counts the pages as clean. Programs still read the new content from the cache, but no
+    // later sync writes it, unless the page is changed again. The size of the file is kept.
+    // Nothing is lost while another sync is under way, because that one will report success.
+    void fail_sync(const Descriptor& file, Range range = {}) {
+        ino_t inode = inode_of(file);
+        std::vector<Word> changes = covered(inode, next_change(), range);
+        Descriptor reader = reader_of(file);
+        auto is_direct = [&](Word change) { return writes_.at(change).is_direct; };
+        if (changes.empty() || !reader || now() < syncs_until) return;
+        if (std::any_of(changes.begin(), changes.end(), is_direct)) return;  // these bypass the cache
+        Pages on_disk = pages_before(changes, reader, range);
+        for (auto& [start, page] : unwritten_[inode])
+            if (on_disk.count(start)) on_disk[start] = page;
+        for (Word change : changes) keep_write(change);
+        unwritten_[inode].merge(on_disk);
+    }
+
+    void keep_all(Word until) {
+        while (!writes_.empty() && writes_.begin()->first < until) keep_write(writes_.begin()->first);
         keep_names(until);
     }
 
+    void keep_all() {
+        note_mapped_writes();
+        keep_all(next_change());
+    }
+
     // The changes as ../changes.py reads them: seven words each, of which the last is the size of the bytes that follow.
-    std::string encoded() const {
-        enum Kind : Word { write, entry, sync };
+    std::string encoded() {
+        enum Kind : Word { write, entry, sync, unwritten };
+        note_mapped_writes();
         std::string records;
         auto append = [&](std::array<Word, 6> words, const std::string& bytes) {
             Word size = bytes.size();
@@ -135,6 +219,8 @@ public:
             for (const Entry& each : names.entries)
                 append({change, entry, each.directory, each.before, each.after, each.was_directory}, each.name);
         }
+        for (auto& [file, pages] : unwritten_)
+            for (auto& [start, page] : pages) append({0, unwritten, file, start}, page);
         return records;
     }
 
@@ -143,6 +229,42 @@ private:
     std::map<Word, Names> names_;
     std::map<ino_t, std::deque<Word>> by_file_;  // the keys of `writes_`
     size_t bytes_ = 0;
+    std::map<ino_t, MappedFile> watched_;
+    std::map<ino_t, Pages> unwritten_;  // what the disk has in place of the pages whose sync has failed
+
+    // The writes that a sync of this range makes durable, oldest first. A write that changes the size, or that reaches
+    // out of the range, cannot be undone without the earlier ones. So it takes them all with it.
+    std::vector<Word> covered(ino_t file, Word until, Range range) const {
+        std::vector<Word> changes;
+        auto found = by_file_.find(file);
+        if (found == by_file_.end()) return changes;
+        bool takes_all = false;
+        for (auto change = found->second.rbegin(); change != found->second.rend(); ++change) {
+            if (*change >= until) continue;
+            const Write& write = writes_.at(*change);
+            bool is_inside = range.contains(write.range());
+            takes_all |= write.changes_size() || (!is_inside && range.overlaps(write.range()));
+            if (takes_all || is_inside) changes.push_back(*change);
+        }
+        return {changes.rbegin(), changes.rend()};
+    }
+
+    // The pages of the range that these writes have changed, with the content from before them.
+    Pages pages_before(const std::vector<Word>& changes, const Descriptor& reader, Range range) const {
+        Pages pages;
+        Word size = size_of_file(reader);
+        for (auto change = changes.rbegin(); change != changes.rend(); ++change) {
+            const Write& write = writes_.at(*change);
+            Word end = std::min({write.start + write.count, size, range.end});
+            for (Word at = std::max(write.start, range.start); at < end; at++) {
+                Word start = Range{at}.first_page(), place = at - write.start;
+                std::string& page = pages[start];
+                if (page.empty()) page = read_page(reader, start);
+                page[at - start] = place < write.replaced.size() ? write.replaced[place] : 0;
+            }
+        }
+        return pages;
+    }
 
     void write_back() {
         while (writes_.size() + names_.size() > most_changes || bytes_ > most_bytes) {
@@ -151,12 +273,17 @@ private:
         }
     }
 
-    // It must be the oldest write to its file.
-    void drop_write(Word change) {
+    // No older write to the same bytes may be left.
+    void keep_write(Word change) {
         Write write = std::move(writes_.extract(change).mapped());
         bytes_ -= write.weight();
-        by_file_[write.file].pop_front();
-        if (by_file_[write.file].empty()) by_file_.erase(write.file);
+        std::deque<Word>& of_file = by_file_[write.file];
+        of_file.erase(std::find(of_file.begin(), of_file.end(), change));
+        if (of_file.empty()) by_file_.erase(write.file);
+        if (auto found = unwritten_.find(write.file); found != unwritten_.end()) {
+            Pages& pages = found->second;
+            pages.erase(pages.lower_bound(write.range().first_page()), pages.lower_bound(write.range().end));
+        }
     }
 
     void keep_names(Word until) {
@@ -181,9 +308,6 @@ inline Disk* disk_of(const Node& node) {
     auto found = disks.find(node.number);
     return found == disks.end() ? nullptr : &found->second;
 }
-
-// The path by which the tracer can open the file of one of its descriptors anew.
-inline std::string path_of(const Descriptor& file) { return "/proc/self/fd/" + std::to_string(*file); }
 
 inline std::string real_path(const Descriptor& file) {
     char path[PATH_MAX];
@@ -210,6 +334,7 @@ inline void mount_disk(Disk& disk, const std::string& directory, bool has_journa
     disk.has_journal = has_journal;
     disk.random = {seed};
     disk.errors = errors;
+    note_new_directories(disk.directory);
 }
 
 inline void unmount_disks() {

@@ -75,17 +75,19 @@ inline int64_t aio_read(Thread& thread, const Channel& file, const iocb& request
     return total;
 }
 
-inline int64_t aio_write(Thread& thread, const Channel& file, const iocb& request, int flags, bool syncs) {
+inline int64_t aio_write(Thread& thread, const Channel& file, const iocb& request, int flags) {
     std::string bytes = load_bytes(thread, buffers_of(thread, request));
     Word start = flags & O_APPEND ? file.status.st_size : request.aio_offset;
     note_written(thread, file);
-    if (Disk* disk = disk_with(file.copy); disk && !bytes.empty()) {
-        fail_some(*disk, disk->errors.writes, ENOSPC);
-        note_write(thread, *disk, file.copy, start, start + bytes.size(), bytes.size());
-        if (flags & O_DIRECT && !syncs) keep_writes(file.status);
+    Range range{start, start + bytes.size()};
+    Disk* disk = bytes.empty() ? nullptr : disk_with(file.copy);
+    if (disk) {
+        require_space(*disk, file, range);
+        note_write(thread, *disk, file.copy, range.start, range.end, bytes.size());
     }
     ssize_t count = pwrite(*reopened(file, O_WRONLY), bytes.data(), bytes.size(), start);
     if (count < 0) throw Refusal{errno};
+    if (disk) note_write_done(*disk, file.status.st_ino, range);
     return count;
 }
 
@@ -105,19 +107,23 @@ inline void require_valid(Thread& thread, const Channel& file, const iocb& reque
 inline void submit(Thread& thread, AioContext& context, Word address) {
     auto request = load<iocb>(thread, address);
     auto file = std::make_shared<Channel>(copy_of(thread, request.aio_fildes));
-    int flags = fcntl(*file->copy, F_GETFL);
+    int flags = flags_of_write(*file, options_of(request));
     require_valid(thread, *file, request, flags);
     AioRequest pending{{request.aio_data, address}};
     if (request.aio_flags & IOCB_FLAG_RESFD) pending.counter = copy_of(thread, request.aio_resfd);
 
-    bool writes_through = is_write(request) && (flags & O_DSYNC || options_of(request) & (RWF_DSYNC | RWF_SYNC));
+    bool writes_through = is_write(request) && flags & O_DSYNC;
     Disk *disk = disk_of(thread.node()), *owner = disk_with(file->copy);
     bool syncs = writes_through || is_fsync(request);
     Time takes = 0;
     try {
-        if (syncs && disk) fail_some(*disk, disk->errors.syncs, EIO);
+        if (writes_through && disk && fails(*disk, disk->errors.syncs)) throw Refusal{EIO};
+        if (is_fsync(request) && disk) {
+            disk->note_mapped_writes(file->status.st_ino);
+            fail_some_syncs(*disk, file->copy);
+        }
         if (is_read(request)) pending.event.res = aio_read(thread, *file, request);
-        if (is_write(request)) pending.event.res = aio_write(thread, *file, request, flags, syncs);
+        if (is_write(request)) pending.event.res = aio_write(thread, *file, request, flags);
         if (syncs && owner && owner != disk) owner->keep_all();
         if (syncs && disk) {
             takes = sync_time(*disk);

@@ -48,6 +48,15 @@ struct Name {
         return found;
     }
 
+    bool exists() const {
+        struct stat found;
+        return fstatat(*directory, name.c_str(), &found, AT_SYMLINK_NOFOLLOW) == 0;
+    }
+
+    void note_change_of_directory() const {
+        if (struct stat status; fstat(*directory, &status) == 0) note_change(status);
+    }
+
     void add_if_changed(Names& names) const {
         if (ino_t after = look().st_ino; after != before.st_ino)
             names.entries.push_back({inode_of(directory), name, before.st_ino, after, S_ISDIR(before.st_mode)});
@@ -68,20 +77,31 @@ inline bool keep_removed(const Name& name, Word change, Names& names) {
     return true;
 }
 
+// Carries out a call that changes names, and notes the times of their directories, and of what it has made.
+inline void execute_naming(Thread& thread, const Name& target, const Name* source) {
+    Word call = thread.call();
+    if (execute(thread, call) < 0) return;
+    if (source) source->note_change_of_directory();
+    target.note_change_of_directory();
+    if (call == SYS_mkdir || call == SYS_mkdirat || call == SYS_symlink || call == SYS_symlinkat)
+        note_birth(*target.directory, target.name.c_str());
+}
+
 // Carries out a call that changes the name `target`, and for a rename also `source`.
 inline void change_names(Thread& thread, const Name& target, const Name* source = nullptr) {
     if (!target.directory || (source && !source->directory)) return;  // the call fails
     if (source && source->disk != target.disk) {  // a file enters or leaves the disk
         for (Disk* disk : {source->disk, target.disk})
             if (disk) disk->keep_all();
-        return;
+        return execute_naming(thread, target, source);
     }
     Disk* disk = target.disk;
-    if (!disk || is_held(thread, *disk)) return;
+    if (!disk) return execute_naming(thread, target, source);
+    if (is_held(thread, *disk)) return;
     Word change = next_change();
     Names names;
     bool can_undo = keep_removed(target, change, names) && disk == disk_of(thread.node());
-    execute(thread, thread.call());
+    execute_naming(thread, target, source);
     if (source) source->add_if_changed(names);
     target.add_if_changed(names);
     if (names.entries.empty()) return void(unlink(removed_path(change).c_str()));
@@ -120,18 +140,22 @@ inline void on_open_or_create(Thread& thread) {
     PathArguments places = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
     Word flags = is_creat ? O_CREAT | O_TRUNC : thread.argument(places.path + 1);
     auto carry_out = [&] { is_creat ? void(execute(thread, SYS_creat)) : on_open(thread); };
-    if (disks.empty() || !(flags & (O_CREAT | O_TRUNC))) return carry_out();
+    if (!(flags & (O_CREAT | O_TRUNC))) return carry_out();
 
     std::string path = load_path(thread, places);
     Name name(path);
     if (flags & O_TRUNC && !truncate_path(thread, path, 0)) return;
-    if (!name.disk || name.before.st_ino) return carry_out();
-    if (is_held(thread, *name.disk)) return;
+    if (name.exists()) return carry_out();
+    if (name.disk && is_held(thread, *name.disk)) return;
     carry_out();
+    if (!name.exists()) return;
+    name.note_change_of_directory();
+    note_birth(*name.directory, name.name.c_str());
+    if (struct stat file; fstatat(*name.directory, name.name.c_str(), &file, 0) == 0) free_from(file, 0);
     Names names;
     name.add_if_changed(names);
     if (names.entries.empty()) return;
-    name.disk->mapped.erase(names.entries[0].after);  // an earlier file may have had this inode
+    name.disk->forget(names.entries[0].after);
     name.disk->add(next_change(), std::move(names));
     if (name.disk != disk_of(thread.node())) name.disk->keep_all();
 }

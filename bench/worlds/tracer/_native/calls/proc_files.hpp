@@ -183,7 +183,7 @@ inline std::string full_path(const Thread& thread, std::string path) {
 }
 
 // The text of the file at this full path, if it is one of /proc that is simulated.
-inline std::optional<std::string> proc_text(const Thread& thread, const std::string& path) {
+inline std::optional<std::string> proc_file(const Thread& thread, const std::string& path) {
     if (!begins_with(path, "/proc/")) return std::nullopt;
     const std::string name = path.substr(std::strlen("/proc/"));
     std::string rest = name, first = take_name(rest);
@@ -201,12 +201,12 @@ inline std::optional<std::string> proc_text(const Thread& thread, const std::str
 }
 
 // The bytes that a program gets in place of the file that its open or openat names, if there are any.
-inline std::optional<std::string> proc_file(const Thread& thread, const std::string& path) {
+inline std::optional<std::string> stand_in(const Thread& thread, const std::string& path) {
     Word flags = thread.argument(thread.call() == SYS_openat ? 2 : 1);
     if ((flags & O_ACCMODE) == O_WRONLY) return std::nullopt;
     std::string full = full_path(thread, path);
     call_log.add_path(path[0] == '/' ? path : full);
-    if (auto text = proc_text(thread, full)) return text;
+    if (auto text = proc_file(thread, full)) return text;
     return (flags & O_ACCMODE) == O_RDONLY && path[0] == '/' ? seeded_library(path) : std::nullopt;
 }
 

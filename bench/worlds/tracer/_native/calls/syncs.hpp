@@ -2,6 +2,9 @@
 #pragma once
 #include <sys/mman.h>
 
+#include <cinttypes>
+#include <sstream>
+
 #include "../disk.hpp"
 #include "transfers.hpp"
 
@@ -15,7 +18,12 @@ inline Time draw_time(Disk& disk, Time shortest) {
     return least + disk.random.next() % least;
 }
 
-inline Time sync_time(Disk& disk) { return disk.is_stalled ? never : draw_time(disk, fastest_sync); }
+// The time that a sync takes which begins now.
+inline Time sync_time(Disk& disk) {
+    Time takes = disk.is_stalled ? never : draw_time(disk, fastest_sync);
+    disk.syncs_until = std::max(disk.syncs_until, after(takes).time);
+    return takes;
+}
 
 // Ends the node's slice, and holds the thread for some time. As in a wait for a real disk, no signal wakes it.
 inline Wait& hold(Thread& thread, Disk& disk, Moment moment, Time time) {
@@ -26,29 +34,33 @@ inline Wait& hold(Thread& thread, Disk& disk, Moment moment, Time time) {
     return wait;
 }
 
-// Refuses a share of the calls, which is in parts per million.
-inline void fail_some(Disk& disk, Word share, int error) {
-    if (!share || disk.random.next() % 1'000'000 >= share) return;
+// Whether this call is one of a share that fail, which is in parts per million.
+inline bool fails(Disk& disk, Word share) {
+    if (!share || disk.random.next() % 1'000'000 >= share) return false;
     disk.errors.count++;
-    throw Refusal{error};
+    return true;
 }
 
-// `finish` gets the number of the first change that the sync does not cover. Without a disk, a sync takes no time.
-inline void sync(Thread& thread, std::function<void(Disk&, Word)> finish) {
-    Disk* disk = disk_of(thread.node());
-    if (!disk) return answer(thread, 0);
-    fail_some(*disk, disk->errors.syncs, EIO);
+// Refuses some syncs of this file. It then loses the pages that the sync should have written.
+inline void fail_some_syncs(Disk& disk, const Descriptor& file) {
+    if (!fails(disk, disk.errors.syncs)) return;
+    disk.fail_sync(file);
+    throw Refusal{EIO};
+}
+
+// Holds the thread for the time of a sync. `finish` gets the number of the first change that the sync does not cover.
+inline void sync(Thread& thread, Disk& disk, std::function<void(Word)> finish, int64_t result = 0) {
     Word began = next_change();
-    hold(thread, *disk, Moment::sync_start, sync_time(*disk)).expired = [=](Thread& thread, Wait&) {
-        finish(*disk, began);
-        answer(thread, 0);
-        hold(thread, *disk, Moment::sync_done, 0);
+    hold(thread, disk, Moment::sync_start, sync_time(disk)).expired = [=, &disk](Thread& thread, Wait&) {
+        finish(began);
+        answer(thread, result);
+        hold(thread, disk, Moment::sync_done, 0);
     };
 }
 
-// Writes to a file that may be durable now, although they were not synced. In doubt they are kept.
-inline void keep_writes(const struct stat& file) {
-    for (auto& [number, disk] : disks) disk.keep_writes(file.st_ino);
+// The file is changed in a way that may be durable without a sync, or that no disk follows.
+inline void keep_file(const struct stat& file) {
+    for (auto& [number, disk] : disks) disk.keep_file(file.st_ino);
 }
 
 // fsync and fdatasync. The descriptor is held until the end, so that no other file gets the inode.
@@ -58,44 +70,74 @@ inline void on_fsync(Thread& thread) {
     if (!channel->is_file()) return;
     Disk *owner = disk_with(channel->copy), *own = disk_of(thread.node());
     if (owner && owner != own) owner->keep_all();
-    if (own && own->is_clean(channel->status.st_ino, S_ISDIR(channel->status.st_mode))) return answer(thread, 0);
-    sync(thread, [channel](Disk& disk, Word began) {
-        const struct stat& file = channel->status;
-        disk.finish_sync(file.st_ino, S_ISDIR(file.st_mode), began);
-    });
+    ino_t inode = channel->status.st_ino;
+    bool is_directory = S_ISDIR(channel->status.st_mode);
+    if (!own || own->is_clean(inode, is_directory)) return answer(thread, 0);
+    own->note_mapped_writes(inode);
+    fail_some_syncs(*own, channel->copy);
+    sync(thread, *own, [=, held = channel](Word began) { own->finish_sync(inode, is_directory, began); });
 }
 
 // sync and syncfs.
 inline void on_sync(Thread& thread) {
-    sync(thread, [](Disk& disk, Word began) { disk.keep_all(began); });
+    Disk* disk = disk_of(thread.node());
+    if (!disk) return answer(thread, 0);
+    if (fails(*disk, disk->errors.syncs)) throw Refusal{EIO};
+    disk->note_mapped_writes();
+    sync(thread, *disk, [=](Word began) { disk->keep_all(began); });
 }
 
+// It is no sync: it writes neither the size of a file nor the places of its blocks, and leaves the disk's cache alone.
 inline void on_sync_file_range(Thread& thread) {
-    Channel channel(thread);
-    if (!channel.is_file()) return;
-    keep_writes(channel.status);
-    answer(thread, 0);
+    if (Channel(thread).is_file()) answer(thread, 0);
 }
 
-// The tracer does not see writes through a mapping. So it keeps all writes to a file that can be written in this way.
 inline void on_shared_mmap(Thread& thread) {
     Descriptor file = copy_of(thread, thread.argument(4));
     Disk* disk = disk_with(file);
     if (!disk) return;
-    ino_t inode = inode_of(file);
-    disk->mapped[inode] |= bool(thread.argument(2) & PROT_WRITE);
-    if (disk->mapped[inode]) disk->keep_writes(inode);
+    disk->mapped.emplace(inode_of(file), false);
+    if (thread.argument(2) & PROT_WRITE) disk->watch(file);
 }
 
-// It syncs all mapped files, also those that were mapped for reading: mprotect may have changed that.
+struct MappedRange {
+    ino_t file;
+    Range range;
+    std::string path;
+};
+
+// The parts of files that are mapped at these addresses. A line of `maps` is "7f00-7f80 rw-s 00001000 fe:00 1234 /path".
+inline std::vector<MappedRange> mapped_at(const Thread& thread, Range addresses) {
+    std::vector<MappedRange> found;
+    std::istringstream lines(read_file("/proc/" + std::to_string(thread.id) + "/maps"));
+    for (std::string line; std::getline(lines, line);) {
+        constexpr auto format = "%" SCNx64 "-%" SCNx64 " %*3cs %" SCNx64 " %*s %" SCNu64 " %n";
+        uint64_t start, end, offset, inode;
+        int path = 0;
+        if (sscanf(line.c_str(), format, &start, &end, &offset, &inode, &path) < 4) continue;
+        if (!addresses.overlaps({start, end})) continue;
+        Word first = std::max<Word>(start, addresses.start), last = std::min<Word>(end, addresses.end);
+        found.push_back({inode, {offset + first - start, offset + last - start}, line.substr(path)});
+    }
+    return found;
+}
+
+// Only MS_SYNC is a sync. With MS_ASYNC, Linux does nothing.
 inline void on_msync(Thread& thread) {
-    Word flags = thread.argument(2);
-    if (execute(thread, SYS_msync, {{2, MS_ASYNC}}) < 0) return;  // the kernel checks the addresses, and does nothing
-    auto finish = [](Disk& disk, Word began) {
-        for (auto [file, is_writable] : disk.mapped) disk.finish_sync(file, false, began);
-    };
-    if (flags & MS_SYNC) return sync(thread, finish);
-    if (Disk* disk = disk_of(thread.node())) finish(*disk, next_change());
+    Word start = thread.argument(0), length = Range{thread.argument(1) + file_page - 1}.first_page();
+    bool waits = thread.argument(2) & MS_SYNC;
+    Disk* disk = disk_of(thread.node());
+    if (execute(thread, SYS_msync, {{2, MS_ASYNC}}) < 0 || !waits || !disk) return;  // the kernel checks the addresses
+    std::vector<MappedRange> parts = mapped_at(thread, {start, start + length});
+    for (const MappedRange& part : parts) disk->note_mapped_writes(part.file, part.range);
+    if (fails(*disk, disk->errors.syncs)) {
+        for (const MappedRange& part : parts)
+            if (Descriptor file(open(part.path.c_str(), O_PATH | O_CLOEXEC)); file) disk->fail_sync(file, part.range);
+        throw Refusal{EIO};
+    }
+    sync(thread, *disk, [=](Word began) {
+        for (const MappedRange& part : parts) disk->finish_sync(part.file, false, began, part.range);
+    });
 }
 
 }  // namespace tracer

@@ -42,50 +42,69 @@ inline void note_write(Thread& thread, Disk& disk, const Descriptor& file, Word 
     struct stat status;
     check(fstat(*file, &status), "a file of the program cannot be examined");
     if (!S_ISREG(status.st_mode) || !status.st_nlink) return;
+    disk.note_mapped_writes(status.st_ino, {start, std::min<Word>(end, INT64_MAX)});
     Word size = status.st_size, replaced = std::min(end, size) - std::min(start, size);
     auto mapping = disk.mapped.find(status.st_ino);
-    bool is_mapped = mapping != disk.mapped.end() && mapping->second;
-    if (is_mapped || &disk != disk_of(thread.node()) || replaced > most_bytes) return keep_writes(status);
-    Write write{status.st_ino, start, count, size, std::string(replaced, 0)};
-    if (replaced) {
-        Descriptor reader(open(path_of(file).c_str(), O_RDONLY | O_CLOEXEC));  // the program's may be for writing only
-        if (pread(*reader, write.replaced.data(), replaced, start) != ssize_t(replaced)) return keep_writes(status);
-    }
+    bool has_unseen_writes = mapping != disk.mapped.end() && mapping->second;
+    if (has_unseen_writes || &disk != disk_of(thread.node()) || replaced > most_bytes) return keep_file(status);
+    Write write{status.st_ino, start, count, size, std::string(replaced, 0), bool(fcntl(*file, F_GETFL) & O_DIRECT)};
+    if (replaced && pread(*reader_of(file), write.replaced.data(), replaced, start) != ssize_t(replaced))
+        return keep_file(status);
     disk.add(std::move(write));
 }
 
 inline void note_truncation(Thread& thread, Disk& disk, const Descriptor& file, Word size) {
     note_write(thread, disk, file, size, UINT64_MAX, 0);
+    if (MappedFile* mapped = disk.watched(inode_of(file))) mapped->cut(size);
+    if (struct stat status; fstat(*file, &status) == 0 && size < Word(status.st_size)) free_from(status, size);
 }
 
-// A write with O_SYNC or O_DSYNC. It happens at the end of the time that its sync takes.
-inline void write_through(Thread& thread, Disk& disk, const Channel& channel) {
-    if (&disk == disk_of(thread.node()) && !disk.let_through.erase(thread.id)) {
-        fail_some(disk, disk.errors.syncs, EIO);
-        return hold_call(thread, disk, Moment::sync_start, sync_time(disk));
-    }
-    disk.finish_sync(channel.status.st_ino, false, next_change());
+// A write that the disk knows of is done. Its bytes must not be taken for those of a write through a mapping.
+inline void note_write_done(Disk& disk, ino_t file, Range range) {
+    if (MappedFile* mapped = disk.watched(file); mapped && !mapped->look(range)) disk.keep_file(file);
+}
+
+// Some calls meet a full disk, which refuses them if they need more space.
+inline void require_space(Disk& disk, const Channel& file, Range range) {
+    if (fails(disk, disk.errors.writes) && !has_space(reader_of(file.copy), file.status, range)) throw Refusal{ENOSPC};
+}
+
+// The bytes that a call of the family of `write` is about to write. `flags` are those of the file.
+inline Range range_of_write(const Thread& thread, const Channel& file, int flags) {
+    Word call = thread.call();
+    int64_t start = call == SYS_write || call == SYS_writev ? -1 : thread.argument(3);
+    if (start < 0) start = lseek(*file.copy, 0, SEEK_CUR);
+    if (flags & O_APPEND) start = file.status.st_size;
+    Word count = thread.argument(2);
+    if (call != SYS_write && call != SYS_pwrite64) count = size_of(load_array<iovec>(thread, thread.argument(1), count));
+    return {Word(start), start + std::min<Word>(count, INT32_MAX)};
+}
+
+// The flags of a file, with those that stand for the options of pwritev2.
+inline int flags_of_write(const Channel& file, Word options) {
+    constexpr Word appends = 0x10;  // RWF_APPEND, which old headers lack
+    int flags = fcntl(*file.copy, F_GETFL);
+    return flags | (options & (RWF_DSYNC | RWF_SYNC) ? O_DSYNC : 0) | (options & appends ? O_APPEND : 0);
 }
 
 // write and writev, and pwrite64, pwritev and pwritev2, which have an offset.
+// With O_SYNC or O_DSYNC a sync follows the write. Until it ends, a power failure may tear the write.
 inline void write_file_part(Thread& thread, Channel& channel) {
     note_written(thread, channel);
     Disk* disk = disk_with(channel.copy);
     if (!disk) return;
-    Word call = thread.call(), options = call == SYS_pwritev2 ? thread.argument(5) : 0;
-    int flags = fcntl(*channel.copy, F_GETFL);
-    if (!disk->let_through.count(thread.id)) fail_some(*disk, disk->errors.writes, ENOSPC);
-    if (flags & O_DSYNC || options & (RWF_DSYNC | RWF_SYNC)) return write_through(thread, *disk, channel);
-    if (is_held(thread, *disk)) return;
-    if (flags & O_DIRECT || options) return keep_writes(channel.status);
-
-    int64_t start = call == SYS_write || call == SYS_writev ? -1 : thread.argument(3);
-    if (start < 0) start = lseek(*channel.copy, 0, SEEK_CUR);
-    if (flags & O_APPEND) start = channel.status.st_size;
-    Word count = thread.argument(2);
-    if (call != SYS_write && call != SYS_pwrite64) count = size_of(load_array<iovec>(thread, thread.argument(1), count));
-    count = std::min<Word>(count, INT32_MAX);
-    if (count) note_write(thread, *disk, channel.copy, start, start + count, count);
+    int flags = flags_of_write(channel, thread.call() == SYS_pwritev2 ? thread.argument(5) : 0);
+    Range range = range_of_write(thread, channel, flags);
+    ino_t inode = channel.status.st_ino;
+    if (!disk->let_through.count(thread.id)) require_space(*disk, channel, range);
+    if (is_held(thread, *disk) || range.start == range.end) return;
+    bool syncs = flags & O_DSYNC && disk == disk_of(thread.node());
+    if (syncs && fails(*disk, disk->errors.syncs)) throw Refusal{EIO};
+    note_write(thread, *disk, channel.copy, range.start, range.end, range.end - range.start);
+    if (!syncs && !disk->watched(inode)) return;
+    int64_t count = execute(thread, thread.call());
+    note_write_done(*disk, inode, range);
+    if (syncs && count > 0) sync(thread, *disk, [=](Word began) { disk->finish_sync(inode, false, began); }, count);
 }
 
 inline void write_file_or_channel(Thread& thread, Channel& channel) {
@@ -106,18 +125,21 @@ inline void on_ftruncate(Thread& thread) {
 
 inline void on_fallocate(Thread& thread) {
     Channel channel(thread);
-    Disk* disk = disk_with(channel.copy);
-    if (!disk) return;
     Word mode = thread.argument(1);
-    if (mode & ~FALLOC_FL_KEEP_SIZE) return keep_writes(channel.status);  // it moves bytes, or makes holes
-    fail_some(*disk, disk->errors.writes, ENOSPC);
-    if (!mode) note_truncation(thread, *disk, channel.copy, channel.status.st_size);
+    Range range{thread.argument(2), thread.argument(2) + thread.argument(3)};
+    bool allocates = !(mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE));
+    if (Disk* disk = disk_with(channel.copy)) {
+        if (allocates) require_space(*disk, channel, range);
+        if (mode & ~FALLOC_FL_KEEP_SIZE) keep_file(channel.status);  // it moves bytes, or makes zeros of them
+        if (!mode) note_truncation(thread, *disk, channel.copy, channel.status.st_size);
+    }
+    if (allocates && execute(thread, SYS_fallocate) == 0) reserve(channel.status, range);
 }
 
 // The file gets bytes from another descriptor. The disk does not follow that, and so keeps the file's content.
 inline void copy_to_file(Thread& thread, const Channel& file) {
     note_written(thread, file);
-    keep_writes(file.status);
+    keep_file(file.status);
     if (Disk* disk = disk_with(file.copy); disk && fcntl(*file.copy, F_GETFL) & O_DSYNC)
         disk->finish_sync(file.status.st_ino, false, next_change());
 }

@@ -1,0 +1,46 @@
+// The virtual times of the files and directories that programs have changed.
+#pragma once
+#include <ftw.h>
+#include <sys/syscall.h>
+
+#include "vdso.hpp"
+
+namespace tracer {
+
+using Inode = std::pair<dev_t, ino_t>;
+
+// By the wall clocks of the programs. A read does not change the time of access, as with the mount option `noatime`.
+struct FileTimes {
+    std::optional<Time> modified, accessed;
+    Time born = 0;  // of a directory, in real time: it tells it from an earlier one that had its inode
+};
+
+inline std::map<Inode, FileTimes> file_times;
+
+inline FileTimes& times_of(const struct stat& file) { return file_times[{file.st_dev, file.st_ino}]; }
+inline void note_change(const struct stat& file) { times_of(file).modified = shown_by(CLOCK_REALTIME); }
+
+// When a file was made, in real time; 0 if its file system does not say.
+inline Time birth_of(int directory, const char* name) {
+    struct statx file {};
+    syscall(SYS_statx, directory, name, AT_SYMLINK_NOFOLLOW, STATX_BTIME, &file);
+    return file.stx_mask & STATX_BTIME ? nanoseconds(timespec{file.stx_btime.tv_sec, file.stx_btime.tv_nsec}) : 0;
+}
+
+inline void note_birth(int directory, const char* name) {
+    if (struct stat file; fstatat(directory, name, &file, AT_SYMLINK_NOFOLLOW) == 0)
+        times_of(file) = {shown_by(CLOCK_REALTIME), std::nullopt, birth_of(directory, name)};
+}
+
+// Dates the directories that the bench has made at or below this path, as after a power failure.
+inline void note_new_directories(const std::string& path) {
+    constexpr int most_descriptors = 16;
+    auto visit = [](const char* path, const struct stat* file, int kind, FTW*) {
+        if (kind == FTW_D && (!times_of(*file).modified || times_of(*file).born != birth_of(AT_FDCWD, path)))
+            note_birth(AT_FDCWD, path);
+        return 0;
+    };
+    nftw(path.c_str(), visit, most_descriptors, FTW_PHYS);
+}
+
+}  // namespace tracer

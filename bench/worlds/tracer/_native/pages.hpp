@@ -1,0 +1,83 @@
+// Copies of the pages of files. They show what a program has written through a mapping, which takes no system call.
+#pragma once
+#include <algorithm>
+
+#include "node.hpp"
+
+namespace tracer {
+
+constexpr Word file_page = 4096;
+
+// Pages by their first bytes in the file.
+using Pages = std::map<Word, std::string>;
+
+// The bytes of a file from `start` up to `end`.
+struct Range {
+    Word start = 0, end = INT64_MAX;
+
+    Word first_page() const { return start / file_page * file_page; }
+    bool overlaps(Range other) const { return start < other.end && other.start < end; }
+    bool contains(Range other) const { return start <= other.start && other.end <= end; }
+};
+
+// Beyond the end of the file, the page has zeros.
+inline std::string read_page(const Descriptor& file, Word start) {
+    std::string page(file_page, 0);
+    check(pread(*file, page.data(), file_page, start), "a file of the program cannot be read");
+    return page;
+}
+
+inline Word size_of_file(const Descriptor& file) { return std::max<off_t>(0, lseek(*file, 0, SEEK_END)); }
+
+// The content of a mapped file when the tracer last looked. Pages of zeros are left out, so holes cost nothing.
+class MappedFile {
+public:
+    explicit MappedFile(Descriptor reader) : reader_(std::move(reader)) {}
+
+    // Looks again. Returns the former content of the pages that have changed, or nothing if the file has become too
+    // large to be compared at each sync.
+    std::optional<Pages> look(Range range = {}) {
+        static const std::string zeros(file_page, 0);
+        Pages changed;
+        Word looked_at = 0, end = std::min(range.end, size());
+        for (Word start = next_data(range.first_page()); start < end; start = next_data(start + file_page)) {
+            if ((looked_at += file_page) > most_compared) return std::nullopt;
+            std::string page = read_page(reader_, start);
+            auto seen = seen_.find(start);
+            const std::string& before = seen == seen_.end() ? zeros : seen->second;
+            if (page == before) continue;
+            changed[start] = before;
+            seen_[start] = std::move(page);
+        }
+        return changed;
+    }
+
+    // The file is about to lose its bytes from here on.
+    void cut(Word size) {
+        seen_.erase(seen_.lower_bound(size), seen_.end());
+        if (auto last = seen_.find(Range{size}.first_page()); last != seen_.end())
+            std::fill(last->second.begin() + size % file_page, last->second.end(), 0);
+    }
+
+    Word size() const { return size_of_file(reader_); }
+
+    bool is_removed() const {
+        struct stat status;
+        return fstat(*reader_, &status) < 0 || !status.st_nlink;
+    }
+
+private:
+    static constexpr Word most_compared = 64 << 20;
+
+    Descriptor reader_;
+    Pages seen_;
+
+    // The first page from `start` on that is no hole.
+    Word next_data(Word start) const {
+        if (seen_.count(start)) return start;
+        off_t found = lseek(*reader_, start, SEEK_DATA);
+        return found < 0 ? UINT64_MAX : Range{Word(found)}.first_page();
+    }
+};
+
+}  // namespace tracer

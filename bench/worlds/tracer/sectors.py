@@ -1,0 +1,100 @@
+"""Decides which sectors of a file's unsynced writes survive a power failure.
+
+The writes are split into pieces, each within one sector. The pieces that survive follow three rules of real disks:
+
+1. A sector is written whole, from the page cache. So a piece brings with it the earlier pieces of its sector.
+2. The size of a file goes through its changes in their order, and covers only bytes that were written.
+   With `holes`, it may cover bytes that were not, and these are zeros.
+3. A piece needs its place in the file. It is lost with an earlier append or truncation that has changed this place.
+
+For example, a file of 1,024 bytes is overwritten with 2,048. Then each of its two old sectors may be old or new, and
+it may have none of the two further sectors, the first, or both.
+"""
+
+import sys
+from collections.abc import Iterator, Sequence
+from random import Random
+from typing import Final, NamedTuple
+
+from splitbrain.systems.file_log import Write
+
+from .changes import Overwrite
+
+SECTOR: Final = 512
+PAGE: Final = 4096
+ANY_SIZE: Final = sys.maxsize
+"""The size in a `Write` that truncates nothing."""
+GRAINS: Final = (SECTOR, PAGE, ANY_SIZE)
+"""The parts of a write that survive or are lost together. With sectors alone, a long write would never stay whole."""
+DRAWS: Final = 64
+
+
+class Piece(NamedTuple):
+    """A change of one sector, or of the size alone. `change` is the number of the call that it belongs to."""
+
+    change: int
+    write: Write
+    resizes: bool
+
+    @property
+    def sector(self) -> int:
+        return self.write.start // SECTOR
+
+
+def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Iterator[Piece]:
+    """The pieces of a call that change something, in their order. `write` is what the call has done."""
+    change, size = overwrite.number, overwrite.size_before
+    if write.size != size and (holes or not write.data):
+        yield Piece(change, Write(write.file, write.size, b"", write.size), resizes=True)
+        size = write.size
+    start, end = write.start, write.start + len(write.data)
+    while start < end:
+        stop = min(end, start - start % SECTOR + SECTOR, size if start < size else end)
+        first, last = start - write.start, stop - write.start
+        data, before = write.data[first:last], overwrite.replaced[first:last].ljust(last - first, b"\0")
+        if stop > size or data != before:
+            yield Piece(change, Write(write.file, start, data, ANY_SIZE), resizes=stop > size)
+        start = stop
+
+
+def some_of(files: Sequence[tuple[int, Sequence[Piece]]], random: Random) -> list[Piece]:
+    """The pieces that survive, given the durable size and the pieces of each file.
+
+    If possible, these are neither all nor none, because recovery has the least to do then.
+    """
+    total = sum(len(pieces) for _, pieces in files)
+    kept: list[Piece] = []
+    for _ in range(DRAWS):
+        grain = random.choice(GRAINS)
+        kept = [piece for size, pieces in files for piece in _possible(size, pieces, _chosen(pieces, grain, random))]
+        if 0 < len(kept) < total:
+            break
+    return kept
+
+
+def _chosen(pieces: Sequence[Piece], grain: int, random: Random) -> list[bool]:
+    """For each piece, whether it should survive: half of the overwrites, and the sizes up to some point."""
+    parts = [(piece.change, piece.write.start // grain, piece.resizes) for piece in pieces]
+    sizes = [part for part in dict.fromkeys(parts) if part[2]]
+    chosen = {*sizes[: random.randint(0, len(sizes))]}
+    chosen.update(part for part in dict.fromkeys(parts) if not part[2] and random.random() < 0.5)
+    return [part in chosen for part in parts]
+
+
+def _possible(size: int, pieces: Sequence[Piece], chosen: Sequence[bool]) -> list[Piece]:
+    """The chosen pieces of a file with this durable size, with more or fewer as the rules 1 and 3 demand."""
+    placed: list[tuple[Piece, bool]] = []
+    reach = ANY_SIZE  # beyond it, the file on the disk has lost a change of its size
+    for piece, is_chosen in zip(pieces, chosen, strict=True):
+        write = piece.write
+        end = write.start + len(write.data)
+        if piece.resizes and is_chosen:
+            size = end
+            placed.append((piece, True))
+        elif piece.resizes:
+            reach = min(reach, size if end >= size else end - end % SECTOR)
+        elif write.start < reach:
+            inside = write._replace(data=write.data[: reach - write.start])
+            placed.append((piece._replace(write=inside), is_chosen))
+    last = {piece.sector: place for place, (piece, is_chosen) in enumerate(placed) if is_chosen and piece.write.data}
+    return [piece for place, (piece, _) in enumerate(placed) if piece.resizes or place <= last.get(piece.sector, -1)]

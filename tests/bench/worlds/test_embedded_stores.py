@@ -1,0 +1,47 @@
+"""Storage libraries judge the simulated disk: with their syncs they survive power failures, and without they do not."""
+
+import os
+from importlib.util import find_spec
+from random import Random
+
+import pytest
+from embedded_stores import MODULES
+from traced import needs_tracer
+
+from splitbrain import Fault, RunResult, Trigger, run
+from splitbrain.support.units import MILLISECOND
+
+pytestmark = [needs_tracer, pytest.mark.slow]
+
+FAILURES = int(os.environ.get("SPLITBRAIN_TEST_POWER_FAILURES", "6"))
+APART = 500 * MILLISECOND
+
+
+@pytest.fixture(params=MODULES)
+def library(request: pytest.FixtureRequest) -> str:
+    if find_spec(MODULES[request.param]) is None:
+        pytest.skip(f"{MODULES[request.param]} is not installed")
+    return request.param
+
+
+def with_power_failures(library: str, mode: str, moments: list[Trigger]) -> RunResult:
+    schedule = [Fault(family="power", on="n1", at=at, delay="30ms", lasts="40ms") for at in moments]
+    given = {"rate": 40, "clients": 2, "timeout": "100ms", "time": (len(moments) + 2) * APART, "trials": False}
+    options = {"library": library, "mode": mode}
+    return run("embedded_stores:system", world="simulated", seed=1, schedule=schedule, options=options, **given)
+
+
+def test_a_library_that_syncs_survives(library: str) -> None:
+    """The disk stalls after some sync, so that each step of a commit is hit."""
+    random = Random(library)
+    moments = [Trigger(moment="sync_done", n=random.randint(1, 5), after=(1 + n) * APART) for n in range(FAILURES)]
+    result = with_power_failures(library, "synced", moments)
+    assert result.grade == "valid", result.record.sentence
+    assert sum(effect.count for effect in result.record.effects) == FAILURES
+    assert any("unsynced changes" in effect.detail for effect in result.record.effects)
+
+
+def test_a_library_that_does_not_sync_loses_data(library: str) -> None:
+    result = with_power_failures(library, "unsynced", [Trigger(moment="complete", after=n * APART) for n in (1, 2, 3)])
+    assert result.grade in ("invalid", "crashed"), result.record.sentence
+    assert "unsynced changes" in result.record.effects[0].detail

@@ -1,0 +1,51 @@
+"""The adapter of traced_programs/embedded_store.py."""
+
+import sys
+from pathlib import Path
+
+from splitbrain import Database, Tolerance, Unknown, external
+
+PROGRAM = Path(__file__).parents[1] / "bench" / "worlds" / "traced_programs" / "embedded_store.py"
+MODULES = {
+    "sqlite-journal": "sqlite3",
+    "sqlite-wal": "sqlite3",
+    "lmdb": "lmdb",
+    "lmdb-writemap": "lmdb",
+    "leveldb": "plyvel",
+    "rocksdb": "rocksdict",
+}
+"""The module that each library needs."""
+
+
+class Client:
+    def __init__(self, site):
+        self.stream = site.connect().makefile("rwb")
+
+    def invoke(self, op):
+        self.stream.write(b"%d\n" % op.input if op.f == "add" else b"\n")
+        self.stream.flush()
+        answer = self.stream.readline()
+        if not answer.endswith(b"\n"):
+            raise Unknown("the server has closed the connection")
+        return None if op.f == "add" else [int(word) for word in answer.split()]
+
+
+class EmbeddedStore(Database):
+    ports = (7100,)
+
+    def commands(self, site):
+        return [[sys.executable, str(PROGRAM), site.address, site.options["library"], site.options["mode"]]]
+
+    def connect(self, site):
+        return Client(site)
+
+
+system = external(
+    "embedded",
+    "a set in a library",
+    EmbeddedStore(),
+    servers=1,
+    workloads=("set",),
+    options={"library": tuple(MODULES), "mode": ("synced", "unsynced")},
+    tolerance=Tolerance(kill=1, power=1),
+)
