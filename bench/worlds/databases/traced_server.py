@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.family import Family
 from splitbrain.systems.database import Database, Site
 
 from ..assertions.files import AssertionFiles
@@ -53,8 +54,6 @@ class TracedServer(Server):
         self.disk = TracedDisk(simulation, self.machine.number, site.name, has_journal=True)
         self.log_times: LogTimes | None = None
         """Is set if the log is kept."""
-        self.loses_unsent = True
-        """Whether a power failure also loses the data that waits for the end of a partition."""
         self._directory = directory
         self._simulation = simulation
         self._relay = relay
@@ -68,7 +67,14 @@ class TracedServer(Server):
         shutil.rmtree(self._directory)
         self._directory.mkdir()
 
+    def kill(self, family: Family = "kill") -> None:
+        if family == "power":
+            self.machine.kill()
+            self._relay.cut_power(self.name)
+        super().kill(family)
+
     def start_processes(self) -> None:
+        self._relay.restore_power(self.name)
         self.end_processes()  # the version before an upgrade has had its time to shut down
         self.commands, environment = self._call(adapter_calls.commands)
         self.disk.mount()
@@ -111,8 +117,6 @@ class TracedServer(Server):
         return ""
 
     def drop_writes(self) -> list[str]:
-        if self.loses_unsent:
-            self._relay.lose_unsent(self.name)
         return self.disk.lose_unsynced("power")
 
     def close(self) -> None:
