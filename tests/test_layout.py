@@ -175,7 +175,7 @@ def test_readme_gives_the_command_that_ci_runs() -> None:
     assert "pip install -e '.[test,databases]' && pytest" in readme
     assert readme.count("pip install") == 2
     assert "-e '.[test,databases]'" in ci
-    assert "\n  pytest\n" in ci
+    assert "\n  pytest --durations=20\n" in ci
 
 
 def test_no_module_is_longer_than_600_lines() -> None:
@@ -186,8 +186,8 @@ def test_no_module_is_longer_than_600_lines() -> None:
 def test_scripts_of_ci_name_what_exists() -> None:
     for script in (ROOT / ".ci").iterdir():
         text = script.read_text()
-        for name in re.findall(r"(?:tests|benchmarks)/[\w/]+(?:\.py|\.md)?", text):
-            assert (ROOT / name).exists(), f"{script}: {name}"
+        for name in re.findall(r"(?:tests|benchmarks)/[\w/*]+(?:\.py|\.md)?", text):
+            assert any(ROOT.glob(name)), f"{script}: {name}"
         for package, names in re.findall(r"from (splitbrain[\w.]*) import ([\w, ]+)", text):
             for name in names.split(", "):
                 assert hasattr(importlib.import_module(package), name) or importlib.import_module(f"{package}.{name}")

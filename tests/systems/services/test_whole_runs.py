@@ -24,8 +24,9 @@ def ran(name: str, directory: Path | None = None, **options: Any) -> RunResult:
 
 
 @pytest.mark.slow
-def test_hold_ups_find_a_race_across_an_await(share: float) -> None:
-    seeds = range(int(200 * share))
+@pytest.mark.parametrize("count", [20, pytest.param(200, marks=pytest.mark.long)])
+def test_hold_ups_find_a_race_across_an_await(count: int) -> None:
+    seeds = range(count)
 
     def found(name: str, **options: Any) -> int:
         return sum(not ran(name, seed=seed, clients=8, keys=1, **options) for seed in seeds)
