@@ -60,6 +60,8 @@ class Question(Struct, frozen=True):
     doubt: Doubt | None = None
     only_excuses: bool = False
     """Whether the other choices can only remove violations, so that a valid history stays valid."""
+    only_adds: bool = False
+    """Whether they can only add violations, so that an invalid history stays invalid."""
 
     def __str__(self) -> str:
         taken, *others = map(command_line, self.choices.values())

@@ -68,11 +68,13 @@ def _refused_yet_visible(case: Case) -> Iterator[str]:
 
 
 def _read_before_write(case: Case) -> Iterator[str]:
-    for reader, found, verb, attempts in _finds(case):
+    for reader, found, verb, tried in _finds(case):
+        attempts = [attempt for attempt in tried if not refused(attempt)] or tried
         if all(reader.precedes(attempt) for attempt in attempts):
             first = min(attempts, key=lambda attempt: attempt.call)
             which = "the only operation" if len(attempts) == 1 else "the first operation"
-            yield f"{found}, but {which} that {verb} was not invoked until {case.clock.at(first.invoked)}"
+            others = ", apart from refused ones," * (len(attempts) < len(tried))
+            yield f"{found}, but {which} that {verb}{others} was not invoked until {case.clock.at(first.invoked)}"
 
 
 def _overwritten(case: Case) -> Iterator[str]:

@@ -8,26 +8,29 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.checkers import transactions
-from splitbrain.checkers.models.values import canonical, show
+from splitbrain.checkers.models import Model, by_name
+from splitbrain.checkers.models.first_values import OF_VALUES
+from splitbrain.checkers.models.operation_names import functions
+from splitbrain.checkers.models.values import canonical, is_default, show
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json
 from splitbrain.histories.jepsen_store import Store
-from splitbrain.histories.operation import Value
+from splitbrain.histories.operation import BY_KEY, Value
 from splitbrain.histories.transactions.columns import READS
 from splitbrain.histories.transactions.open_reads import recorded
 
 from .checker_choice import CheckerChoice
 from .readings import Alternative
 
-_DEFAULTS: Final = {*map(canonical, (0, "", False))}
-"""Values that programs give to a key which was never written."""
+_LISTED: Final = 10
+"""The first values of so many keys are spelled out in an option."""
 
 
 class Assumption(Struct, frozen=True):
     """The choice that was `taken` and the `other` one, each as a label and options.
 
-    The other choice is judged with `initial` and `store`.
+    The other choice is judged with `initial`, `store` and `model`.
     """
 
     subject: str
@@ -37,6 +40,7 @@ class Assumption(Struct, frozen=True):
     initial: str | None = None
     asks_if: tuple[str, ...] = ("valid",)
     """The grades by the other choice at which the user is asked. An unusual choice has none, and only gets a note."""
+    model: Model | None = None
 
     def alternatives(self, grade: str) -> tuple[Alternative, ...]:
         """Both answers to the question, given the grade by the other choice."""
@@ -60,21 +64,33 @@ def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | N
     is_unwritten = any(each["anomaly"] == "value nobody wrote" for each in findings)
     if not is_unwritten or verdict.checker not in transactions.EVERY or by.history.initial is not None:
         return None
-    values = {canonical(value): value for value in _unwritten(by.history)}
-    if len(values) != 1:
+    found = {canonical(pair): pair for pair in _unwritten(by.history)}.values()
+    values, of_keys = {canonical(value): value for _, value in found}, {str(key): value for key, value in found}
+    if not found or (len(values) > 1 and len(of_keys) < len(found)):
         return None
-    ((identity, value),) = values.items()
-    other = show(value), f"--initial {quote(as_json(value))}"
+    first: Value = next(iter(values.values())) if len(values) == 1 else (BY_KEY, tuple(of_keys.items()))
+    shown = as_json(first) if len(values) == 1 or len(of_keys) <= _LISTED else '{"KEY": VALUE, …}'
+    other = show(first), f"--initial {quote(shown)}"
     subject = "what keys hold before their first write"
-    asks_if = ("valid", "unknown") if identity in _DEFAULTS else ()
-    return Assumption(subject, ("nothing", "--initial null"), other, store, as_json(value), asks_if)
+    asks_if = ("valid", "unknown") if is_default(first) else ()
+    return Assumption(subject, ("nothing", "--initial null"), other, store, as_json(first), asks_if)
 
 
-def _unwritten(history: History) -> Iterator[Value]:
-    """The values that transactions read from a register to which nobody wrote them."""
+def doubted_deletes(by: CheckerChoice, history: History, store: Store) -> Assumption | None:
+    """Keys that hold 0 at first may be missing keys that read as 0. Then they read as 0 after a delete too."""
+    kind, _, first = by.model.name.partition(":") if by.guessed and by.model else ("", "", "")
+    if kind not in OF_VALUES or first not in ("0", '""', "false") or "delete" not in functions(history):
+        return None
+    name = f"{kind}:{first}"
+    taken, other = ("nothing", f"--model {kind}"), (first, f"--model {quote(name)}")
+    return Assumption("what a deleted key reads as", taken, other, store, first, model=by_name(name))
+
+
+def _unwritten(history: History) -> Iterator[tuple[Value, Value]]:
+    """The keys and values that transactions read from a register to which nobody wrote them."""
     given = transactions.transactions_of(history)
     steps = [(f, key, recorded(value)) for t in range(len(given)) for f, key, value, *_ in given.steps_of(t)]
     written = {canonical((key, value)) for f, key, value in steps if f not in READS}
     for _, key, value in steps:
         if value is not None and not isinstance(value, tuple) and canonical((key, value)) not in written:
-            yield value
+            yield key, value

@@ -125,14 +125,17 @@ class _Check(Struct, frozen=True):
         For example, transactions read 0 from keys that nobody wrote: do keys begin empty, or with 0?
         """
         verdict = decided.verdicts[0]
-        if verdict.validity is not Validity.INVALID or self.run is not None or self.asked.initial is not None:
+        if verdict.validity is not Validity.INVALID or self.run is not None:
             return None, ()
-        from .assumptions import doubted
+        from .assumptions import doubted, doubted_deletes
 
-        doubt = doubted(decided.choice, verdict, self.asked.store)
+        asked = self.asked
+        doubt = doubted_deletes(decided.choice, decided.history, asked.store)
+        doubt = doubt or (doubted(decided.choice, verdict, asked.store) if asked.initial is None else None)
         if doubt is None:
             return None, ()
-        otherwise = replace(self, asked=replace(self.asked, initial=doubt.initial, store=doubt.store))
+        chosen = doubt.model or asked.chosen
+        otherwise = replace(self, asked=replace(asked, initial=doubt.initial, store=doubt.store, chosen=chosen))
         try:
             other = next(otherwise._stages(history))
         except HistoryError:  # The operations do not allow the other choice.

@@ -96,7 +96,7 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
     while waiting:
         parent, origin, branch = waiting.popleft()
         for place, question in enumerate(parent.questions):
-            if question.only_excuses and parent.grade == "valid":
+            if {"valid": question.only_excuses, "invalid": question.only_adds}.get(parent.grade):
                 continue
             taken, *labels = question.choices
             others = {label: judged({**parent.answering(place), **question.choices[label]}) for label in labels}

@@ -13,15 +13,17 @@ import msgspec
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.selection import on_keys
+from splitbrain.histories.value import to_value
 
 from ..checker import Budget, stages
 from ..data_types.counters import CHANGES
 from ..linearizability import linearizable
 from ..linearizability.engines.choose import decide
 from ..models import MODELS, Model, by_name
+from ..models.first_values import OF_VALUES, with_missing_keys
 from ..models.model import ANY
 from ..models.operation_names import functions
-from ..models.values import canonical
+from ..models.values import canonical, is_default
 from ..verdict import Evidence, Validity, Verdict
 
 SECONDS: Final = 10.0
@@ -54,12 +56,25 @@ def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budg
         other = by_name(name)
         if same_hints and any(_proves(each, other) for each in verdict.evidence):
             continue
-        adapted = other.adapt(other, history)
-        # The verdict alone: nobody asks what would be wrong by a model that was only tried.
-        found = next(stages(linearizable(adapted.model), adapted.history, replace(budget, seconds=seconds)))
-        if found.validity is Validity.VALID:
+        models = (other, *_with_true_deletes(other, history))
+        if all(_accepts(each, history, replace(budget, seconds=seconds)) for each in models):
             return name
     return None
+
+
+def _accepts(model: Model, history: History, budget: Budget) -> bool:
+    """The verdict alone: nobody asks what would be wrong by a model that was only tried."""
+    adapted = model.adapt(model, history)
+    return next(stages(linearizable(adapted.model), adapted.history, budget)).validity is Validity.VALID
+
+
+def _with_true_deletes(model: Model, history: History) -> Iterator[Model]:
+    """In `kv:5` a delete restores the 5, which would excuse a lost delete. Only 0 and its like stand for nothing."""
+    kind, _, text = model.name.partition(":")
+    if kind in OF_VALUES and "delete" in functions(history):
+        first = to_value(msgspec.json.decode(text))
+        if first is not None and not is_default(first):
+            yield with_missing_keys(model, first)
 
 
 def _is_after_a_write(history: History, evidence: Evidence) -> bool:

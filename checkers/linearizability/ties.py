@@ -34,7 +34,7 @@ def settled(model: Model, history: History, budget: Budget) -> tuple[History, Se
     moved: dict[int, Operation] = {}
     undecided: list[Value] = []
     for key, operations in objects.items():
-        ties = [tie for tie in _ties(operations) if len(_again(operations, tie)) > 1]
+        ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
         if ties:
             found = _explained(model, operations, ties, budget)
             if found is None:
@@ -59,9 +59,10 @@ def _explained(
     loose = _placed(operations, [(tie, sorted(tie, key=lambda event: event[2])) for tie in ties])
     if judged(model, loose)[0] is Validity.INVALID:
         return loose
-    before = {operations[b].index: operations[a].index for tie in ties for a, b in _again(operations, tie)}
     kept = {each.index for each in relevant(model, operations)}
-    remembering = _remembering(model, {b: a for b, a in before.items() if {a, b} <= kept})
+    of_kept = ([event for event in tie if operations[event[3]].index in kept] for tie in ties)
+    before = {operations[b].index: operations[a].index for tie in of_kept for a, b in _again(operations, tie)}
+    remembering = _remembering(model, before)
     validity, order = judged(remembering, loose)
     if validity is not Validity.VALID:
         return None if validity is Validity.UNKNOWN else operations
@@ -79,6 +80,17 @@ def _ties(operations: Sequence[Operation]) -> Iterator[list[Event]]:
     ]
     for _, tied in groupby(sorted(events), key=lambda event: event[1]):
         yield list(tied)
+
+
+def _orders_clients(operations: Sequence[Operation], tie: Iterable[Event]) -> bool:
+    """Whether the events of one time put one client before another. Both may have called again on other objects."""
+    returned: set[int] = set()
+    for _, _, is_return, place in tie:
+        if is_return:
+            returned.add(operations[place].process)
+        elif returned - {operations[place].process}:
+            return True
+    return False
 
 
 def _again(operations: Sequence[Operation], tie: Iterable[Event]) -> list[tuple[int, int]]:

@@ -4,6 +4,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from msgspec import structs
+
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.initial import as_json, first_of, of_keys
@@ -12,10 +14,14 @@ from splitbrain.histories.operation import Operation, Value
 from .catalogue import by_name
 from .model import Adapted, Model, State, Step, unnamed
 from .multi_register import steps
+from .operation_names import answers, functions, renamed, reworded
+from .registers import as_cas
 from .values import canonical, same
 
 _NAMED: Final = ("register", "cas-register", "rmw-register", "kv", "counter", "versioned", "objects", "bank")
 """Models that take first values after their name."""
+OF_VALUES: Final = ("register", "cas-register", "rmw-register", "kv")
+"""Those of them in which a missing key reads as the first value."""
 _COLLECTIONS: Final = {
     "set": "add",
     "queue": "enqueue",
@@ -35,7 +41,9 @@ def model_with(model: Model, history: History) -> Model:
     initial, text = history.initial, as_json(history.initial)
     each = of_keys(initial)
     if kind in _NAMED and said in ("", "overdraft", text):
-        return by_name(f"{kind}:{text}{',overdraft' if said == 'overdraft' else ''}")
+        found = by_name(f"{kind}:{text}{',overdraft' if said == 'overdraft' else ''}")
+        may_be_missing = kind in OF_VALUES and not functions(history).isdisjoint(("delete", "create"))
+        return with_missing_keys(found, initial) if may_be_missing and each is None and not said else found
     if kind in _NAMED:
         raise UsageError(f"the model {model.name} has other first values: give them only once")
     if kind == "multi-register":
@@ -55,6 +63,26 @@ def model_with(model: Model, history: History) -> Model:
     if each is None:
         return replace(plain, initial=_filled(model, initial))
     return _with_states(plain, {key: _filled(model, value) for key, value in each.items()})
+
+
+def with_missing_keys(model: Model, initial: Value) -> Model:
+    """The model in which a delete leaves nothing. By itself, `kv:5` takes a missing key for one that holds 5."""
+
+    def adapt(own: Model, history: History) -> Adapted:
+        if "append" in functions(history):
+            return _store(own, history, dict.fromkeys((str(each.key) for each in history), initial))
+        found = answers(history, "get") | answers(history, "read")
+        nothing = "" if model.name.startswith("kv") and "" in found and None not in found else None
+        write = "put" if "put" in model.functions else "write"
+
+        def worded(each: Operation) -> Operation:
+            if each.f == "delete":
+                return structs.replace(each, f=write, input=nothing, output=None)
+            return as_cas(each, nothing) if each.f == "create" else each
+
+        return model.adapt(own, reworded(history, worded))
+
+    return replace(model, adapt=adapt)
 
 
 def elements(name: str, value: Value) -> tuple[Value, ...]:
@@ -83,7 +111,6 @@ def _filled(model: Model, value: Value) -> State:
 
 def _store(model: Model, history: History, first: Mapping[str, Value]) -> Adapted:
     from .key_values import NOTHING
-    from .operation_names import renamed
     from .store import store
 
     plain = replace(store(NOTHING, lists=tuple in map(type, first.values())), name=model.name)

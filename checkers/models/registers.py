@@ -57,7 +57,7 @@ def adapt(model: Model, history: History) -> Adapted:
     """`get` and `put` for `read` and `write`, `delete` for a write of the first value, `create` for a cas from it."""
     nothing = cast(Value, model.initial)
     if "create" in functions(history) & model.others:
-        history = reworded(history, lambda each: _as_cas(each, nothing) if each.f == "create" else each)
+        history = reworded(history, lambda each: as_cas(each, nothing) if each.f == "create" else each)
     if "delete" in functions(history):
         history = reworded(
             history, lambda each: replace(each, f="write", input=nothing, output=None) if each.f == "delete" else each
@@ -65,7 +65,8 @@ def adapt(model: Model, history: History) -> Adapted:
     return Adapted(model, renamed(history, NAMES))
 
 
-def _as_cas(create: Operation, nothing: Value) -> Operation:
+def as_cas(create: Operation, nothing: Value) -> Operation:
+    """The `create` as a compare-and-set that expects what a missing key holds."""
     is_done = create.outcome == "ok" and create.output is None
     return replace(create, f="cas", input=(nothing, create.input), output=is_done or create.output)
 

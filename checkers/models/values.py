@@ -5,6 +5,11 @@ from itertools import chain
 from typing import Final
 
 
+def is_default(value: object) -> bool:
+    """Whether programs give this value for a key that is missing: 0, an empty text or false."""
+    return value in (0, "")
+
+
 def same(a: object, b: object) -> bool:
     """Whether two values are the same, in type as well, all the way down."""
     if type(a) is not type(b):

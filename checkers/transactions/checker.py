@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Any, Final
 
 from msgspec import structs
 
@@ -15,7 +15,7 @@ from ..linearizability.remaining_budget import Deadline
 from ..models.echoes import invented
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
-from .levels import LEVELS, OF_ITEMS, STRICT, UNCOMMITTED, in_words, level_named, weaker
+from .levels import LEVELS, OF_ITEMS, STRICT, UNCOMMITTED, in_words, keeps_time, level_named, weaker, without_time
 from .limits import TooLongError
 from .steps import operations_at, signatures_in, transactions_of, with_open_reads
 from .verdict import IsolationVerdict, judge
@@ -47,7 +47,12 @@ class Isolation:
         return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
-        """The verdict, and then the verdict with evidence."""
+        """The verdict, and then the verdict with evidence. Without times, it is about the order of sessions."""
+        if history.labels.times != "none":
+            return self._stages(history, budget)
+        return map(_with_timed_levels, replace(self, level=without_time(self.level))._stages(history, budget))
+
+    def _stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
         clock = Deadline(budget)
         try:
             found, verdict = self._with_unknown_outcomes(history, clock)
@@ -79,14 +84,15 @@ class Isolation:
 
     def _decided(self, history: History, given: Transactions, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
         """The verdict of the graphs, or of a slower method if values were written twice."""
+        levels = [level for level in (*LEVELS, self.level) if history.labels.times != "none" or not keeps_time(level)]
         with without_collector():
-            found = judge(given, (*LEVELS, self.level), self.level, clock.spent)
+            found = judge(given, levels, self.level, clock.spent)
             verdict = verdict_of(found, self.level)
         if verdict.validity is Validity.UNKNOWN and OK in given.outcome and not found.anomalies and not clock.spent():
             verdict = _by_linearizability(history, given, verdict, clock.left())
         if verdict.validity is Validity.UNKNOWN and given.omitted and not given.expanded and not clock.spent():
             with without_collector():
-                opened = judge(with_open_reads(history), (*LEVELS, self.level), self.level, clock.spent)
+                opened = judge(with_open_reads(history), levels, self.level, clock.spent)
             if opened.levels[self.level].validity is not Validity.UNKNOWN:
                 found, verdict = opened, verdict_of(opened, self.level)
         return found, verdict
@@ -117,6 +123,17 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
     return Verdict(level, validity, reason, details=_details(found))
 
 
+def _with_timed_levels(verdict: Verdict) -> Verdict:
+    """The verdict on a history without times, with the levels that need them: they are violated, or unknown."""
+    levels: Any = verdict.details.get("levels")
+    if not levels:
+        return verdict
+    unknown = {"verdict": Validity.UNKNOWN, "reason": "the history has no times", "anomaly": None}
+    weak = {name: levels[without_time(name)] for name in LEVELS if keeps_time(name)}
+    timed = {name: each if each["verdict"] is Validity.INVALID else unknown for name, each in weak.items()}
+    return replace(verdict, details={**verdict.details, "levels": {**levels, **timed}})
+
+
 def _by_linearizability(history: History, given: Transactions, unknown: Verdict, budget: Budget) -> Verdict:
     """Decide by a search through states, which needs no unique values but knows only strict serializability."""
     from ..linearizability import linearizable
@@ -130,20 +147,21 @@ def _by_linearizability(history: History, given: Transactions, unknown: Verdict,
         if isinstance(operation.input, tuple) and len(steps) < len(operation.input):
             return unknown
         operations.append(structs.replace(operation, f="txn", input=steps, output=operation.output and steps))
-    model = multi_register()
+    model, proven = multi_register(), without_time(STRICT) if history.labels.times == "none" else STRICT
     found = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)
     if found.validity is Validity.VALID and not given.revisions:
-        levels = {name: {"verdict": found.validity, "reason": "", "anomaly": None} for name in LEVELS}
+        held = (name for name in LEVELS if name in (proven, *weaker(proven)))
+        levels = {name: {"verdict": found.validity, "reason": "", "anomaly": None} for name in held}
         return Verdict(
             unknown.checker,
             found.validity,
-            f"{in_words(STRICT)} holds for {given.outcome.count(OK):,} transactions",
+            f"{in_words(proven)} holds for {given.outcome.count(OK):,} transactions",
             details={"levels": levels},
         )
-    if found.validity is Validity.INVALID and unknown.checker == STRICT:
+    if found.validity is Validity.INVALID and unknown.checker == proven:
         why = unknown.reason.partition(" because ")[2]
         return replace(
-            found, checker=STRICT, reason=f"{in_words(STRICT)} is violated; weaker levels are unknown because {why}"
+            found, checker=proven, reason=f"{in_words(proven)} is violated; weaker levels are unknown because {why}"
         )
     return unknown
 

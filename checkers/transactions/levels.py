@@ -106,6 +106,13 @@ def keeps_time(level: str) -> bool:
     return level in ("strong-read-committed", "strong-snapshot-isolation", STRICT)
 
 
+def without_time(level: str) -> str:
+    """The level that remains of this one if only the order within each session is known."""
+    if not keeps_time(level):
+        return level
+    return "strong-session-serializable" if level == STRICT else level.replace("strong-", "strong-session-")
+
+
 def weaker(level: str) -> frozenset[str]:
     """All levels that a level implies."""
     below = IMPLIES[level]

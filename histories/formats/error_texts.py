@@ -28,6 +28,7 @@ _STATUS: Final = (
     r"(?! ?(?:ms|bytes|s)\b)"
 )
 _ADDRESS: Final = r"\w+://\S+|(?<!\w)/\S+"
+_QUOTED: Final = r"""(?<=[( ])(['"])[\w.:-]*\1(?!:)"""
 _LONGEST: Final = 1000
 
 
@@ -39,6 +40,11 @@ def text_of_error(error: Any) -> str:
 def is_missing(error: object) -> bool:
     """Whether the error surely says that the key has no value, as `HTTP Error 404` and `FileNotFoundError` do."""
     return _sense(error) == {"missing"}
+
+
+def hints_at_missing(error: object) -> bool:
+    """Whether the error has any words for a missing item, even beside others."""
+    return "missing" in _sense(error) or re.search(r"(?i)not.?(?:found|exist)|no.?such|missing", str(error)) is not None
 
 
 def is_lost(error: object) -> bool:
@@ -53,10 +59,13 @@ def is_silent_on_key(error: object) -> bool:
 
 @lru_cache(4096, typed=True)
 def _sense(error: object) -> frozenset[str]:
-    """All that the error seems to say. Addresses and quoted names do not count, since a key may be called `timeout`."""
+    """All that the error seems to say. A key may be called `timeout`, so quoted names count last, and paths never."""
     text = re.sub(_ADDRESS, " ", str(error)[:_LONGEST]) if type(error) in (str, int) else ""
+    return _signs(re.sub(_QUOTED, " ", text)) or _signs(text)
+
+
+def _signs(text: str) -> frozenset[str]:
     status = int(found[1]) if (found := re.search(_STATUS, text)) else 0
-    text = re.sub(r"""(?<!\w)(['"])[\w.:-]*\1""", " ", text) if re.search(r"""^[^'"{(\[]""", text) else text
     parts = [_words(part) for part in re.split(r"[:;(){}\[\],]|\.(?=[A-Z])", text)]
 
     def says(form: str) -> bool:

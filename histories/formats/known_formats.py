@@ -4,7 +4,7 @@ from array import array
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
 from itertools import compress
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -19,10 +19,10 @@ from ..labels import Labels
 from ..operation import is_of_lock
 from ..reading import Reading
 from ..value import to_value
-from .error_texts import is_silent_on_key
+from .error_texts import hints_at_missing, is_silent_on_key
 from .notations.lines import Record, connect_errors
 from .rows import plain
-from .rows.numbering import combinations, recoded, split_warnings
+from .rows.numbering import recoded, split_warnings
 from .vocabulary import READING, UNITS, operation
 
 if TYPE_CHECKING:
@@ -77,11 +77,15 @@ def is_complete(history: History, data: bytes) -> bool:
 
 
 def _may_have_answers_in_errors(columns: Columns) -> bool:
-    """Whether a read has an error that may say "not found". Then the inference asks about it."""
+    """Mirrors `_errors_beside_final_types`: a read has an error that may say "not found"."""
     if columns.outcomes == {0}:
         return False
-    errors = (error for f, error in combinations(columns, "f", "error") if error and operation(str(f)) in READING)
-    return not all(map(is_silent_on_key, errors))
+    reads = {f for f in distinct(columns.f) if operation(str(columns.values[f])) in READING}
+    errors = [*map(columns.values.__getitem__, distinct(picked(columns.error, rows_with(columns.f, reads))) - {0})]
+    if all(map(is_silent_on_key, errors)):
+        return False
+    ends = zip(columns.f, columns.outcome, columns.output, strict=True)
+    return any(map(hints_at_missing, errors)) or not any(f in reads and not outcome and not v for f, outcome, v in ends)
 
 
 def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
@@ -164,30 +168,47 @@ def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
     return replace(columns, **scaled), unit
 
 
+class _NativeJepsen(NamedTuple):
+    """The result of native code for a file in a format of Jepsen."""
+
+    columns: Any
+    after_unknown: Sequence[int]
+    while_open: Sequence[int]
+    """The operations that went onto fresh processes for these two reasons, as `split_warnings` takes them."""
+    stated: Any
+    """For each operation, whether its answer was given as `:output`."""
+    untold: bytes
+    """The number, the begin and the end of each value that only the reader of EDN can decode."""
+    other_fields: str
+    flags: int
+    """1 if all events have times, plus 2 if some have keys."""
+    continued: bytes
+
+
 def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:
     from .jepsen import nemesis, value_conventions
     from .notations import edn, forms
 
-    raw, after_unknown, while_open, stated, untold, others, flags, continued = found
-    values, places = [*(columns := plain.to_columns(raw)).values], array("q", untold)
+    read = _NativeJepsen(*found)
+    values, places = [*(columns := plain.to_columns(read.columns)).values], array("q", read.untold)
     texts = [data[begin:end].decode() for begin, end in zip(places[1::3], places[2::3], strict=True)]
     for number, form in zip(places[::3], edn.read("", 1, "\n".join(texts)), strict=True):  # what JSON cannot say
         values[number] = to_value(forms.value_of(form))
-    columns, has_times, has_keys = _tidy(replace(columns, values=values), after_unknown), flags & 1, flags & 2
+    columns = _tidy(replace(columns, values=values), read.after_unknown)
+    has_times, has_keys = read.flags & 1, read.flags & 2
     if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
         return None
-    places, lines = array("q", raw[-2]), []
+    places, lines = array("q", read.columns[-2]), []
     for begin, end, position in zip(places[::3], places[1::3], places[2::3], strict=True):
         named = {f":{n}": v for n, v in msgspec.json.decode(data[begin:end]).items()} if format == "elle" else None
         line = forms.record_of(named or edn.read("", 1, data[begin:end].decode())[0])
         lines.append(_fault(line, line.get("time") if has_times else position))
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
-    said = History.from_columns(columns, nemesis.faults(lines), split_warnings(after_unknown, while_open))
-    unused = (name.lstrip(":") for name in others.split())
-    labels = Labels("nanoseconds" if has_times else "positions", clients=_continued(continued))
-    return value_conventions.understood(said, stated, bool(has_keys)).with_labels(labels), constant(
-        format, records, unused
-    )
+    said = History.from_columns(columns, nemesis.faults(lines), split_warnings(read.after_unknown, read.while_open))
+    unused = (name.lstrip(":") for name in read.other_fields.split())
+    labels = Labels("nanoseconds" if has_times else "positions", clients=_continued(read.continued))
+    history = value_conventions.understood(said, read.stated, bool(has_keys)).with_labels(labels)
+    return history, constant(format, records, unused)
 
 
 def _tidy(columns: Columns, after_unknown: Sequence[int]) -> Columns:

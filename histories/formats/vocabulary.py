@@ -6,7 +6,7 @@ from typing import Final
 from unicodedata import normalize
 
 from ..operation import ACQUIRES, RELEASES
-from .error_texts import is_missing
+from .error_texts import hints_at_missing, is_missing
 
 
 def words(text: str) -> frozenset[str]:
@@ -203,8 +203,11 @@ def known_meaning(value: object) -> str | None:
 
 
 def is_known_word(value: object) -> bool:
-    """Whether this is a listed word for an outcome, such as `rejected` or `ErrMaybe`. "Not found" is an answer."""
-    return _listed_meaning(value) not in (None, "absent")
+    """Whether this is a listed word for a failure, such as `rejected` or `ErrMaybe`. `unknown key` only has one."""
+    meaning = _listed_meaning(value)
+    if meaning == "info" and isinstance(value, str):
+        return any(map(_MEANINGS.get, stems(value)[:2]))
+    return meaning in ("fail", "info") and not hints_at_missing(value)
 
 
 def _listed_meaning(value: object) -> str | None:
@@ -219,10 +222,10 @@ def _listed_meaning(value: object) -> str | None:
         return None
     if status := re.fullmatch(r"(?:HTTP\S* )?([2-5]\d\d)(?: [A-Za-z -]+)?", value):
         return known_meaning(int(status[1]))
-    if re.search(r"(?i)[:(].*(?:timed?[ _-]?out|deadline)", value):  # as in `failed: timeout`
-        return "info"
     if is_missing(value):
         return "absent"
+    if re.search(r"(?i)[:(].*(?:timed?[ _-]?out|deadline)", value):  # as in `failed: timeout`
+        return "info"
     if re.search(r"(?i)\b(?:rejected|not applied|rolled back|(?:transaction|txn) aborted)$", value):
         return "fail"
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)

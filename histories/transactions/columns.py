@@ -14,8 +14,8 @@ from ..columns import NEVER
 from ..operation import Value
 
 if TYPE_CHECKING:
+    from .envelopes import Envelopes
     from .open_reads import OpenRead
-    from .outline import Outline
 
 OK: Final = 0
 FAIL: Final = 1
@@ -62,7 +62,7 @@ class Transactions(Struct, frozen=True, dict=True):
     `steps_of(t)` gives the steps as they were recorded, `key_named(k)` the key itself, and `elements_of(k)` what its
     versions hold. `standing` has the transactions in the order in which their steps stand. `rows` has the number of
     each transaction among the operations of the history. `odd` has what was found while reading: the number of a
-    Problem, of a transaction, and of a step, one after the other. `outline` has times, nodes and errors.
+    Problem, of a transaction, and of a step, one after the other. `envelopes` has times, nodes and errors.
 
     `revisions` has the versions that the database reported, by key and place. `omitted` says why some steps are missing
     from the columns; then no level can be shown to hold. If `coarse`, equal times count as concurrent. If `expanded`,
@@ -89,7 +89,7 @@ class Transactions(Struct, frozen=True, dict=True):
     key_named: Callable[[int], Value]
     elements_of: Callable[[int], Sequence[Value]]
     rows: Sequence[int]
-    outline: "Outline | None" = None
+    envelopes: "Envelopes | None" = None
     revisions: Mapping[tuple[int, int], Value] = {}
     omitted: str = ""
     coarse: bool = False

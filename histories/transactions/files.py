@@ -70,7 +70,8 @@ def _may_have_statements(begin: bytes) -> bool:
 
 
 def _may_have_transactions(begin: bytes) -> bool:
-    if b"append" not in begin and b"txn" not in begin and b'"ops"' not in begin and not _has_steps(begin):
+    words = (b"append", b"txn", b'"ops"', b'"writes"', b'"Writes"', b'"write_set"', b'"writeSet"', b'"WriteSet"')
+    if not any(map(begin.__contains__, words)) and not _has_steps(begin):
         return False
     first = first_object(begin)
     return first.get("op", first.get("f")) not in ("get", "put", "append") or b"[" in begin  # else appends stand alone
@@ -98,7 +99,7 @@ def _has_steps(begin: bytes) -> bool:
     """Whether a text may have steps of transactions in it."""
     if not any(map(begin.__contains__, (b"[[", b"[{", b"[ ", b"[\t", b"[\r", b"[\n"))):  # quicker than to compile
         return False
-    return re.search(rb'\[\s*(\[\s*[":]+[rw]|\{\s*")', begin) is not None
+    return re.search(rb'\[\s*(\[\s*[":]+[rwRW]|\{\s*")', begin) is not None
 
 
 class TransactionFile(InColumns):
@@ -123,7 +124,7 @@ class TransactionFile(InColumns):
 
     @cached_property
     def labels(self) -> Labels:
-        found = self.transactions.outline
+        found = self.transactions.envelopes
         return Labels("clock" if self.reading is None else "nanoseconds" if found and found.has_times else "positions")
 
     @cached_property
@@ -153,14 +154,14 @@ class TransactionFile(InColumns):
 
     @cached_property
     def outline(self) -> Columns:
-        given, found = self.transactions, self.transactions.outline
+        given, found = self.transactions, self.transactions.envelopes
         if found is None or not found.has_times:
             return self.columns
         return found.columns(given.process, given.outcome, given.call, given.return_)
 
     @cached_property
     def nemesis(self) -> tuple[NemesisEvent, ...]:
-        found = self.transactions.outline
+        found = self.transactions.envelopes
         return found.nemesis if found and found.has_times else self.whole.nemesis
 
     @cached_property

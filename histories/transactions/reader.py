@@ -16,7 +16,7 @@ from ..formats.detect import is_edn
 from ..formats.rows.plain import NOT_PLAIN
 from ..operation import Value
 from .columns import Step, Transactions
-from .outline import outline_in_text
+from .envelopes import envelopes_in_text
 from .problems import Problem
 
 try:
@@ -55,8 +55,8 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
     found = getattr(_plain, f"read_{notation}")(data, begin)
     if not found:
         return None
-    *columns, steps, names, elements, values, (*outlined, has_times) = found
-    outline = outline_in_text(notation, data, outlined, has_times=has_times)
+    *columns, steps, names, elements, values, (*of_envelopes, has_times) = found
+    envelopes = envelopes_in_text(notation, data, of_envelopes, has_times=has_times)
     types = "qBiiiiiBiiiiBi"
     spans = [array("q", each) for each in (steps, names, elements, values)]
     (process, outcome, call, return_, first, last, standing, kind, key, place, versions, writers, ordered, odd) = (
@@ -92,7 +92,7 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
         key_named=lambda k: form(spans[1], k),
         elements_of=elements_of,
         rows=range(len(process)),
-        outline=outline,
+        envelopes=envelopes,
     )
 
 

@@ -1,6 +1,8 @@
-"""Converts JSON records whose steps are objects to records that the general loader reads.
+"""Converts JSON with one record for each transaction to records that the general loader reads.
 
 {"session": 1, "start": 10, "end": 20, "ops": [{"t": "w", "k": "a", "v": 1}, {"t": "r", "k": "b", "v": null}]}
+{"session": 1, "start": 10, "end": 20, "ops": [["w", "a", 1], ["r", "b", null]]}
+{"session": 1, "start": 10, "end": 20, "reads": {"b": null}, "writes": {"a": 1}}
 """
 
 import re
@@ -9,7 +11,9 @@ from typing import Any, Final
 
 import msgspec
 
+from ..formats.field_names import named, stem
 from .columns import APPEND, DELETE, READS, WRITES
+from .step_lists import QUERIES, STEPS
 
 NAMES: Final = {
     "f": ("f", "t", "op", "type", "kind", "action", "operation"),
@@ -19,60 +23,117 @@ NAMES: Final = {
 }
 """How the fields of a step are called."""
 
+SETS: Final = {"reads": "r", "readset": "r", "writes": "w", "writeset": "w"}
+"""The fields that list the reads or the writes of a transaction, without their order."""
+
 EVENTS: Final = ("invoke", "ok", "fail", "info")
-PROCESSES: Final = ("process", "client", "session", "worker", "thread")
+
+_Record = dict[str, Any]
 
 
 def with_steps(data: bytes) -> bytes | None:
-    """The records of a text in JSON with steps as lists, a line each; None if there are no steps that are objects."""
-    if not re.search(rb"\[\s*\{", data):
-        return None
+    """The transactions in a text of JSON, a line each, as the general loader reads them; None if it needs no help."""
+    if not re.search(rb"\[\s*\{", data) and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000]):
+        return None  # Elle's events
     try:
-        records = list(json_records(data))
+        records = [*_lines(data)]
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
-    if not any(_are_steps(value) for record in records for value in record.values()):
-        return None
-    lines: list[dict[str, Any]] = []
+    fields = {name for record in records for name, value in record.items() if _holds_steps(record, name, value)}
+    are_sets = all(stem(name) in SETS for name in fields)
+    if not fields or (len(fields) > 1 and not are_sets) or (len(records) == 1 and not named("client", records[0])):
+        return None  # lists of whole operations, by client or for the whole history
+    if are_sets:  # also those that are always empty
+        fields = {name for record in records for name in record if stem(name) in SETS}
+    lines = []
     for record in records:
-        field, *others = [name for name, value in record.items() if _are_steps(value)] or [""]
-        if others or (len(records) == 1 and record.keys().isdisjoint(PROCESSES)):
-            return None  # lists of whole operations, by client or for the whole history
-        if not field:
-            if record.get("type") in EVENTS and record.get("value") is None:
-                lines.append(record)  # an event that says no more
-                continue
+        steps = _of_sets(record, fields) if are_sets else _steps(record.get(min(fields)))
+        if steps is None:
             return None
-        steps = [_step(each) for each in record[field]]
-        rest = {name: value for name, value in record.items() if name != field}
-        if record.get("type") in EVENTS:
-            lines.append({"f": "txn", "process": 0, **rest, "value": steps})
-            continue
-        process = next((name for name in PROCESSES if name in rest), "")
-        asked = [[f, key, None, *more] if f in READS else [f, key, value, *more] for f, key, value, *more in steps]
-        lines.append({"client": rest.pop(process, len(lines)), "f": "txn", **rest, "input": asked, "output": steps})
-    return b"\n".join(map(msgspec.json.encode, lines))
+        rest = {name: value for name, value in record.items() if name not in fields}
+        lines.append(msgspec.json.encode(_transaction(rest, steps)) if record else b"")
+    return b"\n".join(lines)
 
 
-def json_records(data: bytes) -> Iterator[dict[str, Any]]:
+def json_records(data: bytes) -> Iterator[_Record]:
     """The objects in an array, or in lines."""
-    found = msgspec.json.decode(data) if data.lstrip()[:1] == b"[" else map(msgspec.json.decode, data.splitlines())
+    return filter(None, _lines(data))
+
+
+def _lines(data: bytes) -> Iterator[_Record]:
+    """The same, with an empty record for each blank line, so that lines keep their numbers."""
+    if data.lstrip()[:1] == b"[":
+        found = msgspec.json.decode(data)
+    else:
+        found = (msgspec.json.decode(line) if line.strip() else {} for line in data.splitlines())
     for record in found:
         if not isinstance(record, dict):
             raise msgspec.DecodeError("no record")
         yield record
 
 
-def _are_steps(value: object) -> bool:
-    return isinstance(value, list) and bool(value) and all(isinstance(each, dict) and _step(each) for each in value)
+def _transaction(rest: _Record, steps: Sequence[Sequence[Any]]) -> _Record:
+    """The record with its steps in the fields that the general loader knows."""
+    if rest.get("type") in EVENTS:
+        return {"f": "txn", "process": 0, **rest, "value": steps or None}
+    if not steps and not named("call", rest) and not named("client", rest):
+        return rest  # a header, or a note
+    if type(rest.get("committed")) is bool and "success" not in rest:
+        rest["success"] = rest.pop("committed")
+    asked = [[f, key, None, *more[1:]] if STEPS[f] in QUERIES else [f, key, *more] for f, key, *more in steps]
+    return {"f": "txn", **rest, "input": asked, "output": steps}
 
 
-def _step(given: Mapping[str, Any]) -> Sequence[Any]:
-    """The object as a step. Nothing if it has any other field, such as the times of an operation of its own."""
-    if len(given) != sum(not given.keys().isdisjoint(names) for names in NAMES.values()):
+def _holds_steps(record: _Record, name: str, value: Any) -> bool:
+    """Whether the field has steps that the general loader would not find. It finds lists beside the name `txn`."""
+    if not value or not isinstance(value, list | dict):
+        return False
+    if stem(name) in SETS:
+        return _pairs(value) is not None
+    if isinstance(value, dict) or _steps(value) is None:
+        return False
+    return isinstance(value[0], dict) or (record.get("type") not in EVENTS and "txn" not in record.values())
+
+
+def _steps(given: Any) -> list[Sequence[Any]] | None:
+    """The steps as lists; None if this is something else. A transaction may have ended before its first step."""
+    if not isinstance(given, list):
+        return [] if given is None else None
+    steps = [*map(_step, given)]
+    return steps if all(steps) else None
+
+
+def _step(given: Any) -> Sequence[Any]:
+    """The object or the list as a step. Nothing if it has any other field, such as the times of an operation."""
+    if isinstance(given, list):
+        is_step = 2 <= len(given) <= 4 and isinstance(given[0], str) and given[0].lower() in STEPS
+        return [given[0].lower(), *given[1:]] if is_step else ()
+    if not isinstance(given, dict) or len(given) != sum(not given.keys().isdisjoint(each) for each in NAMES.values()):
         return ()
     found = [next((given[name] for name in names if name in given), None) for names in NAMES.values()]
     f = str(found[0]).lower()
-    if f not in READS | WRITES | {APPEND, DELETE} or found[1] is None:
+    if STEPS.get(f) not in READS | WRITES | {APPEND, DELETE} or found[1] is None:
         return ()
     return [f, *found[1:]] if found[3] is not None else [f, *found[1:3]]
+
+
+def _of_sets(record: _Record, fields: set[str]) -> list[Sequence[Any]] | None:
+    """The reads and then the writes. A read of what the transaction itself wrote comes after that write."""
+    steps: dict[str, list[Sequence[Any]]] = {"r": [], "w": []}
+    for name in sorted(fields):
+        if (pairs := _pairs(record.get(name) or [])) is None:
+            return None
+        steps[SETS[stem(name)]] += pairs
+    own = [pair for pair in steps["r"] if pair in steps["w"]]
+    reads = [["r", *pair] for pair in steps["r"] if pair not in own]
+    return [*reads, *(["w", *pair] for pair in steps["w"]), *(["r", *pair] for pair in own)]
+
+
+def _pairs(given: Any) -> list[Sequence[Any]] | None:
+    """The keys with their values, from a map, from pairs, or from objects with a key and a value."""
+    if isinstance(given, Mapping):
+        return [[key, value] for key, value in given.items()]
+    if not isinstance(given, list):
+        return None
+    pairs = [_step({"f": "r", **each})[1:] if isinstance(each, dict) and len(each) > 1 else each for each in given]
+    return pairs if all(isinstance(each, list) and len(each) in (2, 3) for each in pairs) else None

@@ -23,7 +23,8 @@ EMPTY: Final = -2 * LARGEST
 """The empty list; the others have the numbers below."""
 
 CHARACTERS: Final = 0x110000
-"""How many there are. Elements that are no characters have numbers from there on."""
+"""The number of characters in Unicode. In a list, a character stands as its code, such as 97 for `a`. All other
+elements get the numbers from here on."""
 
 
 class CellColumns(Struct, frozen=True):
@@ -32,6 +33,13 @@ class CellColumns(Struct, frozen=True):
     `instructions` has four numbers for each (what, cell, value, other cell), those of each code up to its number in
     `ends`. `row` is what the cells hold at first. Lists have their elements in `elements`, each up to its number in
     `list_ends`. Arrays of type `q` for `instructions` and `row`, and `i` for the others.
+
+    For a register in cell 0, with three operations of which two have the same program:
+
+        operation       write 5         read → 5       read → 5
+        code            0               1              1
+        instructions    PUT 0 5 0       IS 0 5 0
+        ends            1               2
     """
 
     times: Times

@@ -156,9 +156,9 @@ def with_meanings(reading: Reading, history: History) -> History:
                 outcomes[each] = meaning, number(None if values[each] is None else str(values[each]))
             elif meaning == "decoded":
                 outputs[each] = number(answers.decoded(values[each]))
-            elif meaning != "value":
+            elif meaning not in ("value", "previous"):
                 outputs[each] = done if meaning == "ok" else 0 if meaning in MEANINGS else number(_value(meaning))
-        echoes = words.get(ECHO) == "ok"
+        echoes, tells_old_text = words.get(ECHO) == "ok", words.get(ALL) == "previous"
         for row in answers.rows(f):
             each = old.output[row]
             if echoes and each and values[each] == values[old.input[row]]:
@@ -169,6 +169,8 @@ def with_meanings(reading: Reading, history: History) -> History:
                 _end(new, row, *outcomes[each])
                 if outcomes[each][0] == "info" and not is_of_lock(kind):
                     new.process[row] = next(fresh)
+            elif tells_old_text and type(values[each]) is type(values[old.input[row]]) is str:
+                new.output[row] = number(values[each] + values[old.input[row]])
         nothing = {value for (_, value), meaning in meanings.items() if meaning == "null"}
         for row in answers.rows(f, ok=False) if nothing and kind in COMPARING | COUNTING | READING else ():
             if (given := values[old.input[row]]) in nothing:

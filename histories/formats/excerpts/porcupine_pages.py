@@ -1,6 +1,7 @@
 """The page that Porcupine's `Visualize` writes. Its data has the client, the times and a description of each operation.
 
 Descriptions are read in the notation of Porcupine's examples and of MIT's labs: `put('k', 'a')`, `get('k') -> 'a'`.
+The lab with versions has `put('k', 'a', '0') -> ('OK')` and `get('k') -> ('a', '1', 'OK')`.
 """
 
 import json
@@ -13,7 +14,7 @@ from msgspec import Struct
 from splitbrain.errors import HistoryError
 
 from ..notations.lines import shorten
-from ..vocabulary import READING, operation
+from ..vocabulary import READING, known_meaning, operation
 from .excerpt import Excerpt
 
 _DATA: Final = re.compile(r"\bconst data = (?=[\[{])")
@@ -37,11 +38,16 @@ def records(path: str, text: str) -> Excerpt:
     partitions = _partitions(path, text)
     calls = [(number, each, *_call(path, each)) for number, one in enumerate(partitions) for each in one.history]
     reads = [arguments for _, _, f, arguments, _ in calls if operation(f) in READING]
-    are_keyed = bool(reads) and all(reads) and all(arguments for *_, arguments, _ in calls)
+    puts = [arguments for _, _, f, arguments, _ in calls if operation(f) in ("put", "write")]
+    are_keyed = (bool(reads) or any(each[1:] for each in puts)) and all(arguments for *_, arguments, _ in calls)
+    has_versions = any(each[1 + are_keyed :] for each in puts) or any(_is_versioned(*each[2:]) for each in calls)
     lines = []
     for number, each, f, arguments, answers in calls:
         key = arguments.pop(0) if are_keyed else number if partitions[1:] else None
-        record = {"client": each.client_id, "op": f, "key": key, "in": _one(arguments), "out": _one(answers)}
+        parts = _with_version(f, arguments, answers) if has_versions else _plain(f, arguments, answers)
+        if parts is None:
+            raise _unknown(path, each)
+        record = {"client": each.client_id, "op": f, "key": key, **parts}
         lines.append(msgspec.json.encode(record | {"call": each.start, "return": each.end}))
     warning = "the operations were taken from the descriptions on Porcupine's page, without its model"
     return Excerpt(b"\n".join(lines), warning)
@@ -68,8 +74,43 @@ def _call(path: str, one: _Operation) -> tuple[str, list[Any], list[Any]]:
         if not any(_PART.sub("", text).strip() for text in texts):
             arguments, answers = ([*map(_value, _PART.findall(text))] for text in texts)
             return f, arguments, answers
+    raise _unknown(path, one)
+
+
+def _unknown(path: str, one: _Operation) -> HistoryError:
     why = f"the description {shorten(one.description)!r} is not like `get('k') -> 'a'`"
-    raise HistoryError(f"{why}: save the operations themselves with json.Marshal", path)
+    return HistoryError(f"{why}: save the operations themselves with json.Marshal", path)
+
+
+def _plain(f: str, arguments: list[Any], answers: list[Any]) -> dict[str, Any] | None:
+    """The input and the output. A get may answer its error or `OK` after its value; None if it answers more."""
+    if operation(f) != "get" or not answers[1:]:
+        return {"in": _one(arguments), "out": _one(answers)}
+    if len(answers) == 2 and isinstance(answers[1], str) and (meant := known_meaning(answers[1])):
+        return {"in": _one(arguments), "out": answers[0] if meant in ("ok", "null") else answers[1]}
+    return None
+
+
+def _is_versioned(f: str, arguments: list[Any], answers: list[Any]) -> bool:
+    return operation(f) == "get" and len(answers) > 1 and _version(answers[1]) is not None
+
+
+def _with_version(f: str, arguments: list[Any], answers: list[Any]) -> dict[str, Any] | None:
+    """The input and the output as the model `versioned` has them; None if the operation does not fit it."""
+    said = answers[-1] if answers else None
+    meant = "fail" if said is False else known_meaning(said)
+    if operation(f) == "put" and len(arguments) == 2 and len(answers) <= 1 and _version(arguments[1]) is not None:
+        answer = {"ok": True, "fail": False, "absent": False, "info": "maybe"}.get(meant or "", said)
+        return {"in": [arguments[0], _version(arguments[1])], "out": answer}
+    if arguments or not _is_versioned(f, arguments, answers) or answers[3:]:
+        return None
+    if len(answers) == 3 and meant not in ("ok", "null"):
+        return {"in": None, "out": [None, 0] if meant == "absent" else said}
+    return {"in": None, "out": [answers[0], _version(answers[1])]}
+
+
+def _version(value: Any) -> int | None:
+    return int(value) if str(value).isascii() and str(value).isdecimal() and len(str(value)) < 20 else None
 
 
 def _value(text: str) -> Any:

@@ -116,7 +116,19 @@ def _length_after_append(survey: Survey, f: str) -> None:
         survey.decide(f, ALL, ["ok"], anywhere=False)
 
 
-WHOLE_OPERATION_RULES: Final = (_echoes, _other_spelling, _length_after_append)
+def _text_before_append(survey: Survey, f: str) -> None:
+    """`append "c" → "ab"` answers the old text, as in one of MIT's labs. A few such answers may also be faults."""
+    if survey.names[f] != "append" or types(survey.inputs(f)) != {str}:
+        return
+    pairs = [(given, said) for given, said in survey.pairs(f) if type(said) is str and survey.is_written(said)]
+    old = sum(not said.endswith(given) for given, said in pairs)
+    if 2 * old >= len(pairs) > 0 or survey.draft.given_meaning(f, ALL, anywhere=False) == "previous":
+        meanings = ["previous"] if old > FEW else ["previous", "value"]
+        if survey.decide(f, ALL, meanings, anywhere=False) == "previous":
+            survey.said[f] -= {"", *(said for _, said in pairs)}
+
+
+WHOLE_OPERATION_RULES: Final = (_echoes, _other_spelling, _length_after_append, _text_before_append)
 """Rules about all answers of one operation."""
 
 

@@ -54,6 +54,20 @@ def _nil_refuses_a_condition(answer: _ChangeAnswer) -> Meanings:
     return ["false", "info"] if answer.kind in CONDITIONAL and answer.others_confirm else None
 
 
+def _nil_for_every_condition(answer: _ChangeAnswer) -> Meanings:
+    """`SETNX → nil`, and never anything else, may be a refusal too if plain writes answer `OK`, or nothing tells."""
+    survey = answer.survey
+    if answer.kind not in CONDITIONAL or answer.others:
+        return None
+    silence = "value" if answer.value is None else "null"
+    said = (each for f in survey.named({"put", "write"}) for each in survey.said[f])
+    if any(each is True or known_text(each) == "ok" for each in said):
+        return ["false", silence]
+    may_answer = survey.draft.having("ifabsent") and survey.draft.having("output") and not survey.has_outcomes
+    is_seen = not survey.read.isdisjoint(survey.inputs(answer.f))
+    return [silence, "false"] if may_answer and answer.kind == "create" and not is_seen else None
+
+
 def _silent_cas(answer: _ChangeAnswer) -> Meanings:
     """`cas → null` has swapped if its outcome is ok and no other cas answers true. Else it may mean anything."""
     if answer.kind != "cas":
@@ -77,7 +91,13 @@ def _unconfirmed_write(answer: _ChangeAnswer) -> Meanings:
     return ["info"] if is_so else None
 
 
-SILENCE_RULES: Final = (_nil_refuses_a_condition, _silent_cas, _acquire_without_a_grant, _unconfirmed_write)
+SILENCE_RULES: Final = (
+    _nil_refuses_a_condition,
+    _nil_for_every_condition,
+    _silent_cas,
+    _acquire_without_a_grant,
+    _unconfirmed_write,
+)
 
 
 def _put_with_a_version(answer: _ChangeAnswer) -> Meanings:

@@ -113,6 +113,7 @@ class Draft:
         if len(meanings) == 1 and not doubt:
             return meanings[0]
         key, subject = (f"{word(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
-        subject = {ALL: f"how the answers of {f} are spelled", ECHO: f"why {f} answers its input"}.get(said, subject)
+        of_all = f"what {f} answers" if "previous" in meanings else f"how the answers of {f} are spelled"
+        subject = {ALL: of_all, ECHO: f"why {f} answers its input"}.get(said, subject)
         self.ask(subject, {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}, doubt)
         return meanings[0]

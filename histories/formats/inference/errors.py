@@ -7,7 +7,7 @@ An operation of unknown outcome proves nothing, so a history whose errors are al
 from collections.abc import Sequence
 from typing import Final
 
-from ...reading import MEANINGS, OTHER, word
+from ...reading import MEANINGS, OTHER, Question, word
 from ..error_texts import is_lost, is_silent_on_key
 from ..vocabulary import CHANGING, READING, TAKING, UNSPECIFIC, is_known_word, stems
 from .draft import Draft
@@ -64,8 +64,11 @@ class DoubtfulErrors:
             options = {("answers", key): meanings[min(place, len(meanings) - 1)] for key, meanings in entries.items()}
             label = " or ".join(dict.fromkeys(MEANINGS.get(each, each) for each in options.values()))
             choices[f"{label}, otherwise" if label in choices else label] = options
-        if choices:
-            self.draft.ask(self._subject(), choices)
+        if len(choices) > 1:
+            # `fail` of a read drops it, as `info` does. Of a change, it says more.
+            firsts = ((f, meanings[0]) for f, errors in self.meanings.items() for meanings in errors.values())
+            only_adds = all(first == "info" or self.draft.names.get(f) in READING - TAKING for f, first in firsts)
+            self.draft.questions[self._subject()] = Question(self._subject(), choices, only_adds=only_adds)
 
     def _subject(self) -> str:
         first, *others = sorted({said for errors in self.meanings.values() for said in errors})

@@ -23,7 +23,7 @@ FORMATS: Final = {"ours": "splitbrain", "edn": "jepsen", "json": "elle"}
 """By notation, the format that the rest of the text is in."""
 
 
-class Outline(msgspec.Struct, frozen=True):
+class Envelopes(msgspec.Struct, frozen=True):
     """What is said of each operation: times in nanoseconds; `node` and `error` as numbers of `texts`, 0 for none.
 
     `asked(t)` and `answered(t)` give the input and the output of a transaction. Unless the file `has_times`, positions
@@ -62,8 +62,8 @@ class Outline(msgspec.Struct, frozen=True):
         )
 
 
-def outline_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, has_times: bool) -> Outline:
-    """The outline from the columns of native code, and from the places in the text where values stand.
+def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, has_times: bool) -> Envelopes:
+    """The envelopes from the columns of native code, and from the places in the text where values stand.
 
     Native code has not checked errors, nodes and the events of the nemesis. Raises one of `NOT_PLAIN` for a bad one.
     """
@@ -84,7 +84,7 @@ def outline_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, has
         raise HistoryError("errors and nodes are texts")
     lines = [data[begin:end] for begin, end in zip(others[::2], others[1::2], strict=True)]
 
-    return Outline(
+    return Envelopes(
         invoked=array("q", invoked),
         completed=array("q", completed),
         node=array("i", node),
@@ -114,12 +114,12 @@ def _after_txn(column: "array[int]") -> "array[int]":
 class _Values(Sequence[Value]):
     """None, the name of the function, texts, inputs, outputs."""
 
-    def __init__(self, outline: Outline) -> None:
-        self.outline = outline
-        self.known = (None, "txn", *outline.texts[1:])
+    def __init__(self, envelopes: Envelopes) -> None:
+        self.envelopes = envelopes
+        self.known = (None, "txn", *envelopes.texts[1:])
 
     def __len__(self) -> int:
-        return len(self.known) + 2 * len(self.outline.invoked)
+        return len(self.known) + 2 * len(self.envelopes.invoked)
 
     @overload
     def __getitem__(self, number: int) -> Value: ...
@@ -130,5 +130,5 @@ class _Values(Sequence[Value]):
             return [self[each] for each in range(*number.indices(len(self)))]
         if number < len(self.known):
             return self.known[number]
-        t, size = number - len(self.known), len(self.outline.invoked)
-        return self.outline.asked(t) if t < size else self.outline.answered(t - size)
+        t, size = number - len(self.known), len(self.envelopes.invoked)
+        return self.envelopes.asked(t) if t < size else self.envelopes.answered(t - size)

@@ -1,0 +1,136 @@
+"""Answers and first values whose usual meaning is not the only one, and the words of verdicts on them."""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import splitbrain
+from splitbrain.bench.cli.main import run
+
+Check = Callable[..., tuple[int, str]]
+
+
+@pytest.fixture
+def check(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Check:
+    """The exit code and the output for a text with these options."""
+
+    def checked(text: str, *options: str) -> tuple[int, str]:
+        (path := tmp_path / "history").write_text(text)
+        return run(["check", str(path), *options]), capsys.readouterr().out
+
+    return checked
+
+
+def in_turn(*operations: tuple[Any, ...]) -> str:
+    """Each operation has its name, its input, its answer, and perhaps further fields."""
+    return "\n".join(
+        json.dumps(
+            {"client": n, "op": f, "arg": arg, "result": result, "start": 10 * n + 1, "end": 10 * n + 5, **dict(more)}
+        )
+        for n, (f, arg, result, *more) in enumerate(operations)
+    )
+
+
+def page(*descriptions: str) -> str:
+    history = [{"ClientId": 0, "Start": 2 * n, "End": 2 * n + 1, "Description": d} for n, d in enumerate(descriptions)]
+    return f"<html><script>const data = {json.dumps({'Partitions': [{'History': history}]})}</script>"
+
+
+@pytest.mark.parametrize(
+    ("last", "code"),
+    [
+        (["put('k', 'b', '0') -> ('ErrVersion')", "get('k') -> ('a', '1', 'OK')"], 0),
+        (["put('k', 'b', '1') -> ('ErrMaybe')", "get('k') -> ('b', '2', 'OK')"], 0),
+        (["put('k', 'b', '1') -> ('ErrMaybe')", "get('k') -> ('a', '1', 'OK')"], 0),
+        (["put('j', 'b', '3') -> ('ErrNoKey')", "get('j') -> ('', '0', 'ErrNoKey')"], 0),
+        (["put('k', 'b', '0') -> ('OK')"], 1),
+        (["put('k', 'b', '1') -> ('ErrVersion')"], 1),
+        (["get('k') -> ('', '0', 'ErrNoKey')"], 1),
+        (["put('k', 'b', 'soon') -> ('OK')"], 254),
+    ],
+)
+def test_the_page_of_the_lab_with_versions(last: list[str], code: int, check: Check) -> None:
+    assert check(page("put('k', 'a', '0') -> ('OK')", *last))[0] == code
+
+
+@pytest.mark.parametrize(("last", "code"), [("abcdef", 0), ("abcde", 1)])
+def test_appends_that_answer_the_old_text(last: str, code: int, check: Check) -> None:
+    appends = [("append", letter, "abcdef"[:place]) for place, letter in enumerate("abcdef")]
+    assert check(in_turn(*appends, ("append", "g", last)))[0] == code
+
+
+def test_null_may_refuse_the_only_set_nx(check: Check) -> None:
+    text = in_turn(("set", "a", True), ("set", "b", None, ("nx", True)), ("get", None, "a"))
+    assert check(text)[0] == 2
+    assert check(text, "--answers", "create:null=false")[0] == 0
+
+
+@pytest.mark.parametrize("write", ["put", "write", "append"])
+@pytest.mark.parametrize(
+    ("first", "found", "code"), [("a", None, 0), ("a", "a", 1), ("", None, 0)], ids=["gone", "back", "empty"]
+)
+def test_a_delete_does_not_restore_the_first_value(write: str, first: str, found: Any, code: int, check: Check) -> None:
+    read = "read" if write == "write" else "get"
+    text = in_turn((read, None, first), ("delete", None, None), (read, None, found), (write, "b", None))
+    assert check(text, "--initial", json.dumps(first))[0] == code
+
+
+def test_a_deleted_key_may_read_as_zero(check: Check) -> None:
+    text = in_turn(("put", 5, None), ("delete", None, None), ("get", None, 0))
+    assert "what a deleted key reads as" in check(text, "--initial", "0")[1]
+    assert check(text, "--initial", "0", "--model", "kv")[0] == 1
+    assert check(text, "--initial", "0", "--model", "kv:0")[0] == 0
+
+
+def test_no_first_value_excuses_a_lost_delete(check: Check) -> None:
+    code, said = check(in_turn(("put", "a", None), ("delete", None, None), ("get", None, "a")))
+    assert (code, "it is valid with" in said) == (1, False)
+
+
+def test_a_failed_cas_is_not_the_write_that_came_late(check: Check) -> None:
+    events = ["0 :invoke :read nil", "0 :ok :read 7", "1 :invoke :cas [4 7]", "1 :fail :cas [4 7]"]
+    text = "\n".join([*events, "2 :invoke :write 7", "2 :ok :write 7"]).replace(" :", "\t:")
+    assert "not invoked until event 5" in check(text)[1]
+
+
+def transactions(*fields: dict[str, Any]) -> str:
+    return "".join(json.dumps({"session": n, "start": n, "end": 9, **each}) + "\n" for n, each in enumerate(fields, 1))
+
+
+def skew(form: Callable[[str, str], dict[str, Any]], *more: dict[str, Any]) -> str:
+    return transactions(form("x", "y"), form("y", "x"), *more)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        skew(lambda a, b: {"ops": [["r", a, None], ["w", b, 1]]}),
+        skew(
+            lambda a, b: {"steps": [["R", a, None], ["W", b, 1]], "status": "ok"}, {"steps": None, "status": "aborted"}
+        ),
+        skew(lambda a, b: {"ops": [{"f": "r", "k": a}, {"f": "w", "k": b, "v": 1}]}, {"ops": []}) + "\n \n",
+        '{"test": "skew"}\n' + skew(lambda a, b: {"reads": {a: None}, "writes": {b: 1}}),
+        skew(lambda a, b: {"read_set": [[a, None], [b, 1]], "write_set": [{"key": b, "value": 1}]}),
+        skew(lambda a, b: {"reads": {a: None}, "writes": {b: 1}, "committed": True}, {"committed": False}),
+    ],
+)
+def test_one_record_for_each_transaction(text: str, check: Check) -> None:
+    code, said = check(text)
+    assert (code, "write skew" in said) == (1, True)
+    assert check(text, "--level", "snapshot-isolation")[0] == 0
+
+
+def test_rows_that_nobody_wrote_may_be_first_values(check: Check) -> None:
+    said = check(transactions({"reads": {"x": 10, "y": 20}}, {"writes": {"x": 11}}))[1]
+    assert """with --initial '{"x":10,"y":20}' it is valid""" in said
+
+
+@pytest.mark.parametrize("options", [[], ["--level", "serializable"], ["--level", "strict-serializable"]])
+def test_without_times_nothing_is_strict(options: list[str], check: Check, tmp_path: Path) -> None:
+    text = "w(1,1,0,0)\nr(1,1,1,1)\n"
+    code, said = check(text, "-q", *options)
+    assert (code, "strong session serializable" in said, "strict" in said.partition("history")[2]) == (0, True, False)
+    assert splitbrain.check(tmp_path / "history").details["levels"]["strict-serializable"]["verdict"] == "unknown"
