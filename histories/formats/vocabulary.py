@@ -137,15 +137,16 @@ NOTICE: Final = (
 
 _STATES: Final = r"(?:40001|40P01|25P02|23505|55P03)\b"
 _REACHES: Final = {
-    "transaction": r"deadlock found|record has changed since last read|^\W*(?:error )?(?:1213|1020)\b",
+    "transaction": r"deadlock found|record has changed since last read|^\W*(?:error |code |errno )?(?:1213|1020)\b",
     "statement": r"duplicate entry|lock wait timeout exceeded|constraint failed|database (?:table )?is locked"
-    r"|SQLITE_BUSY|^\W*(?:error )?1062\b|transaction within a transaction|already a transaction in progress",
+    r"|SQLITE_BUSY|^\W*(?:error |code |errno )?1062\b|transaction within a transaction"
+    r"|already a transaction in progress",
     "until the end": r"could not serialize|deadlock detected|violates \w+(?:[ -]\w+)? constraint|transaction is aborted"
     r"|canceling statement due to|could not obtain lock|SerializationFailure|UniqueViolation|DeadlockDetected"
-    r"|InFailedSqlTransaction|LockNotAvailable|restart transaction|TransactionRetry"
+    r"|InFailedSqlTransaction|LockNotAvailable|restart transaction|TransactionRetry|TransactionContext Error"
     rf"|(?:^\W*(?:error:? )?|(?:sql.?state|code)\W*){_STATES}|[(\[]{_STATES}[)\]]",
 }
-"""MariaDB's errors that end a transaction; its others, and SQLite's; those of PostgreSQL and CockroachDB.
+"""MariaDB's errors that end a transaction; its others, and SQLite's; those of PostgreSQL, CockroachDB and DuckDB.
 
 The first match counts, because MariaDB's drivers also give the SQLSTATE 40001 for a lock wait timeout.
 """

@@ -18,7 +18,7 @@ def infer_layout(draft: Draft, table: Table) -> None:
     """Decide all that `application.layout` needs. Raises `HistoryError` with advice if the records are no history."""
     if table.source.torn and not table.lines:
         raise table.source.torn
-    _take_options(draft, table)
+    take_options(draft, table)
     search = Events(draft, table)
     infer_function_field(draft, search.columns)
     f = functions_of(draft.reading(), table)
@@ -54,7 +54,8 @@ def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
         raise table.blame(empty[0], f"`{field}` is empty: write the time at which the operation began")
 
 
-def _take_options(draft: Draft, table: Table) -> None:
+def take_options(draft: Draft, table: Table) -> None:
+    """Give the meanings that the user has named. Raises `HistoryError` for a field that no record has."""
     for (flag, name), text in draft.options.items():
         if flag not in ("fields", "none"):
             continue
