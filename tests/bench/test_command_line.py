@@ -389,8 +389,8 @@ def test_1_for_a_system_that_breaks_the_contract(
 
 @pytest.mark.parametrize("attribute", ["breathless", "dawdling"])
 @pytest.mark.slow
-def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first(attribute: str, share: float) -> None:
-    assert {ping(attribute, "--seed", seed) for seed in range(round(10 * share))} == {1}
+def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first(attribute: str) -> None:
+    assert {ping(attribute, "--seed", seed) for seed in range(10)} == {1}
 
 
 @pytest.mark.parametrize(
