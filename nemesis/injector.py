@@ -143,12 +143,21 @@ class LeverInjector:
             self._start_again(name)
 
     def exited(self, name: str) -> str:
-        """A server has ended by itself. Returns its `excuse`: with one it is started again soon, else at heal."""
+        """A server has ended by itself. Returns its `excuse`: with one it is started again soon, else at heal.
+
+        A server with a damaged file stays down, since it would find the same damage again.
+        """
         self._servers.kill(name, "kill")
+        if self.is_damaged(name):
+            return "corruption"
         self._exited.add(name)
         if excuse := self.excuse(name):
             self._time.call(AGAIN, self._start_again, name)
         return excuse
+
+    def is_damaged(self, name: str) -> bool:
+        """Whether the fault `corruption` has hit the server. It may then end: that is better than wrong answers."""
+        return any(name in each.targets for each in self.effects.values() if each.family == "corruption" and each.count)
 
     def serves(self, name: str) -> None:
         """A server is ready: the kill after which it was started is over only now."""
@@ -159,12 +168,13 @@ class LeverInjector:
         """The family of faults after which this server may end by itself, "" if there is none in this run.
 
         That is one that has hit it and of which the fault model promises nothing; beyond the model, any.
-        A server with a damaged file may always end: that is better than wrong answers.
         """
+        if self.is_damaged(name):
+            return "corruption"
         tolerance = self._model.tolerance(self._groups.get(name, ""))
         for effect in self.effects.values():
-            must_survive = effect.family != "corruption" and tolerates(tolerance, effect.family, self._model)
-            if (name in effect.targets and not must_survive) or self._beyond:
+            hit = name in effect.targets and not tolerates(tolerance, effect.family, self._model)
+            if hit or self._beyond:
                 return effect.family
         return ""
 

@@ -14,7 +14,7 @@ from splitbrain.support.units import MILLISECOND
 pytestmark = [needs_tracer, pytest.mark.slow]
 
 FAILURES = int(os.environ.get("SPLITBRAIN_TEST_POWER_FAILURES", "6"))
-APART = 500 * MILLISECOND
+APART = 250 * MILLISECOND
 
 
 @pytest.fixture(params=MODULES)

@@ -65,6 +65,17 @@ def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Inst
     assert result.record.sentence.startswith("lost")
 
 
+def test_etcd_serves_without_a_server_that_finds_damage(installed: Installed) -> None:
+    """Each damage may be harmless, so there are several."""
+    installed("etcd")
+    schedule = [Fault(family="corruption", on="n2", at=(1 + 2 * number) * SECOND, lasts="50ms") for number in range(5)]
+    result = run("etcd", workload="set", world="simulated", seed=1, rate=10, time="10s", schedule=schedule)
+    assert result.grade == "valid", result.record.sentence
+    assert result.record.liveness.met
+    assert {(crash.node, crash.excuse) for crash in result.record.crashes} == {("n2", "corruption")}
+    assert "(damaged n2/" in result.record.effects[0].detail
+
+
 def test_postgres_sees_the_errors_of_its_syncs_and_loses_nothing(installed: Installed, tmp_path: Path) -> None:
     installed("postgres")
     errors = Fault(family="files.errors", on="all", at="300ms", lasts="300ms", rate=0.2)
