@@ -24,13 +24,15 @@ from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import Results, find_run, read_plan, read_results
 from ..directories.names import HISTORY, REPORT, RESULTS, SMALLEST
-from ..driving.preparation import resolve
-from ..driving.replay_command import replay_command
+from ..driving.preparation import provenance_of, resolve
+from ..driving.replay_command import NO_PROMISE, replay_command
 from ..exits import INVALID, of_grade
+from ..inquiry.divergence import Observed, divergence
 from ..judging.stages import judging
 from ..keeper import results_of
-from ..run import Recording, run
+from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
+from ..worlds.provenance import differences, host_changes
 from .common_options import runs_dir, shrinking
 from .help import Command
 from .json_output import Output, json_option, run_document
@@ -73,7 +75,8 @@ def explain_run(directory: Path, shrink_seconds: float, *, events: bool, spare: 
     remarks: list[Line] = []
     can_shrink = results.violation is not None and kind_of_test(test).repeatable and not test.requests
     if can_shrink and shrink_seconds and read_results(path / SMALLEST) is None:
-        remarks = _shrink(path, test, results, shrink_seconds)
+        remarks, differs = _shrink(path, test, results, shrink_seconds)
+        results = replace(results, record=replace(results.record, again=NO_PROMISE)) if differs else results
     smallest = read_results(path / SMALLEST)
     smallest = smallest and with_present_command(smallest, path / SMALLEST)
     files = [] if events else explain_hint((smallest or results).record, path)
@@ -105,25 +108,33 @@ def _results(path: Path, test: Test) -> Results:
     return results_of(results.record, history, judged.verdicts)
 
 
-def _shrink(path: Path, test: Test, results: Results, seconds: float) -> list[Line]:
-    """Repeat the run, and shrink it if the code still does the same."""
+def _shrink(path: Path, test: Test, results: Results, seconds: float) -> tuple[list[Line], bool]:
+    """Repeat the run, and shrink it if the repeat is equal. Returns remarks, and whether the repeat has differed."""
     from ..shrinking.smallest import is_too_costly  # A run that is shrunk already does without it.
 
     if is_too_costly(test, results.size.operations, seconds):
-        return [shrink_hint(test, path)]
+        return [shrink_hint(test, path)], False
     with reporter(f"{test.system}, seed {test.seed}") as progress:
         try:
             again = run(test, progress=progress, recording=Recording(read_plan(path), results.record.command))
         except SplitbrainError as error:
-            problem = str(error)
+            problem, differs = str(error), False
         else:
             if again.record.grade == "interrupted":
                 raise KeyboardInterrupt
             if again.found_by and again.record.event_log == results.record.event_log:
-                return shrunk(again, path, seconds, progress)[1]
-            problem = f"the present code gives another run, which is {again.record.grade}"
+                return shrunk(again, path, seconds, progress)[1], False
+            problem, differs = _how_it_differs(path, again), True
     click.echo(printable(f"note: the run is explained as recorded, without shrinking: {problem}"), err=True)
-    return []
+    return [], differs
+
+
+def _how_it_differs(path: Path, repeat: RunResult) -> str:
+    recorded, current = recorded_here(path).provenance, provenance_of(repeat.test)
+    what = f"a repeat gives another run, which is {repeat.record.grade}."
+    causes = [*differences(recorded, current), *host_changes(recorded, current)]
+    where = divergence(Observed.stored(path), Observed(repeat.history.operations), causes)
+    return " ".join((what, *where, f"`{replay_command(path)}` shows more."))
 
 
 def _lines(results: Results, smallest: Results | None, events: bool) -> Iterator[Line]:

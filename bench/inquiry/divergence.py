@@ -27,14 +27,14 @@ UNSEEDED: Final = (
 
 
 @dataclass(frozen=True)
-class Course:
+class Observed:
     """What happened in a run. `calls` is the packed log of a traced run."""
 
     operations: Sequence[Operation]
     calls: bytes = b""
 
     @classmethod
-    def stored(cls, directory: Path) -> "Course":
+    def stored(cls, directory: Path) -> "Observed":
         """As much as can be read of a run directory."""
         operations: Sequence[Operation] = ()
         calls = b""
@@ -45,7 +45,7 @@ class Course:
         return cls(operations, calls)
 
 
-def divergence(first: Course, second: Course, changes: Sequence[str] = ()) -> list[str]:
+def divergence(first: Observed, second: Observed, changes: Sequence[str] = ()) -> list[str]:
     """Sentences on how the second run differs. `changes` are those that are known of the code and the machine."""
     found = [_first_operation(first.operations, second.operations)]
     before, now = CallLog.of(first.calls), CallLog.of(second.calls)

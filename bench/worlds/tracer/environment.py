@@ -2,6 +2,7 @@
 
 import mmap
 import os
+import re
 import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -15,7 +16,8 @@ FIXED: Final[Mapping[str, str]] = {
     # With more, Go's collector sometimes spins on memory until a thread goes on that the tracer has stopped.
     "GOMAXPROCS": "1",
     # Java would keep a file in /tmp under its process id, which runs at the same time have in common.
-    "JAVA_TOOL_OPTIONS": "-XX:-UsePerfData",
+    # And the length of the user's name decides when it compiles the code that copies texts.
+    "JAVA_TOOL_OPTIONS": "-XX:-UsePerfData -Duser.name=user -Duser.home=/sys/caller/home",
 }
 
 LINKED: Final[Mapping[str, str]] = {
@@ -27,7 +29,7 @@ Even the length matters: Go copies its environment to the heap, so a longer PATH
 
 SEARCH_PATHS: Final[Mapping[bytes, Sequence[str]]] = {
     b"/ld-": ("LD_LIBRARY_PATH",),
-    b"python": ("PYTHONPATH", "PYTHONHOME"),
+    rb"python[\d.]*(\.so|[ \0])": ("PYTHONPATH", "PYTHONHOME"),
     b"libjli": ("JAVA_HOME", "CLASSPATH"),
     b"libjvm": ("JAVA_HOME", "CLASSPATH"),
     b"libnode": ("NODE_PATH",),
@@ -35,7 +37,7 @@ SEARCH_PATHS: Final[Mapping[bytes, Sequence[str]]] = {
     b"ruby": ("GEM_HOME", "GEM_PATH", "RUBYLIB"),
     b"DOTNET_ROOT": ("DOTNET_ROOT",),
 }
-"""The variables by which runtimes find libraries, by a word in each program that loads or starts the runtime."""
+"""The variables by which runtimes find libraries, by a pattern in each program that loads or starts the runtime."""
 
 SHELLS: Final = ("sh", "bash", "dash", "zsh")
 _NOTE_OF_GO: Final = b"\4\0\0\0Go\0\0"
@@ -48,10 +50,10 @@ def of_program(caller: Mapping[str, str], command: Sequence[str]) -> dict[str, s
     It gets a search path only if a program in its command may need that: `redis-server` gets no PYTHONPATH, but
     `python3 node.py`, `env python3 node.py` and `./start.sh` do.
     """
-    given = [word for word, names in SEARCH_PATHS.items() if any(name in caller for name in names)]
+    given = [pattern for pattern, names in SEARCH_PATHS.items() if any(name in caller for name in names)]
     programs = [path for word in command if given and (path := shutil.which(word, path=caller.get("PATH")))]
-    needed = [word for word in given if any(_may_need(program, word) for program in programs)]
-    paths = {name: caller[name] for word in needed for name in SEARCH_PATHS[word] if name in caller}
+    needed = [pattern for pattern in given if any(_may_need(program, pattern) for program in programs)]
+    paths = {name: caller[name] for pattern in needed for name in SEARCH_PATHS[pattern] if name in caller}
     return {**LINKED, **paths, **FIXED}
 
 
@@ -81,7 +83,7 @@ def located(command: Sequence[str], variables: Mapping[str, str]) -> list[str]:
     return [os.path.abspath(found) if found else command[0], *command[1:]]
 
 
-def _may_need(program: str, word: bytes) -> bool:
+def _may_need(program: str, pattern: bytes) -> bool:
     """A script or a shell may start anything. A program in Go is seldom linked with a runtime, but has many words."""
     with (
         suppress(OSError, ValueError),
@@ -90,5 +92,5 @@ def _may_need(program: str, word: bytes) -> bool:
     ):
         if text[:4] == b"\x7fELF" and os.path.basename(program) not in SHELLS:
             start = text[:8192]
-            return word in start if _NOTE_OF_GO in start else text.find(word) >= 0
+            return re.search(pattern, start if _NOTE_OF_GO in start else text) is not None
     return True

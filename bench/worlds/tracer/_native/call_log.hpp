@@ -64,7 +64,7 @@ inline CallLog call_log;
 // A hash of the first bytes that a call writes; 0 for other calls. Lines for the log are left out, because they may
 // have paths of this machine.
 inline uint32_t hash_of_written(const Thread& thread) {
-    constexpr size_t most = 256;
+    constexpr size_t most = 4096;
     Word call = thread.call(), descriptor = thread.argument(0);
     if (descriptor == STDERR_FILENO || (descriptor == STDOUT_FILENO && thread.node().is_on_network)) return 0;
     try {
