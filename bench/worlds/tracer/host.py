@@ -2,6 +2,7 @@
 
 import os
 import platform
+import sys
 from contextlib import suppress
 from pathlib import Path
 
@@ -17,7 +18,7 @@ def properties() -> dict[str, str]:
         "processor features": processor.get("flags", ""),
         "Linux": platform.release(),
         "C library": " ".join(platform.libc_ver()),
-        "user": "root" if os.geteuid() == 0 else "an ordinary user",
+        "user": "root" if sys.platform == "linux" and os.geteuid() == 0 else "an ordinary user",
         **{name: os.environ[name] for name in variables if name in os.environ},
     }
 
