@@ -1,15 +1,48 @@
-"""Marks and paths for the tests of the tracer."""
+"""Marks, paths and a machine for the tests of the tracer."""
 
 import shutil
 from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.worlds.tracer.machine import Machine
+from splitbrain.bench.worlds.tracer.relay import Relay
 from splitbrain.bench.worlds.tracer.self_test import obstacle
+from splitbrain.bench.worlds.tracer.simulation import Simulation
+from splitbrain.bench.worlds.tracer.tracer import Slice
+from splitbrain.support.units import SECOND
 
 PROGRAMS = Path(__file__).parents[1] / "bench" / "worlds" / "traced_programs"
+ADDRESS = "198.19.7.1"
 
 needs_tracer = pytest.mark.skipif(bool(obstacle()), reason=obstacle())
+
+
+class Host:
+    """One machine on the bench's network."""
+
+    def __init__(self, folder: Path) -> None:
+        self.simulation = Simulation(folder, seed=1)
+        self.machine = Machine(self.simulation, "a", self._ran, ADDRESS)
+        self.relay = Relay(self.simulation, {"a": ADDRESS}, lambda _: self.machine.wake())
+        self._log = folder / "log"
+
+    def run(self, *command: str, seconds: int = 10) -> str:
+        """Start the program, if there is one, and let time pass. Returns all output so far."""
+        if command:
+            self.machine.start([command], ".", self._log, {"GREETING": "hello"})
+            self.machine.wake()
+        end = self.simulation.now + seconds * SECOND
+        while self.simulation.step(end):
+            pass
+        return self._log.read_text()
+
+    def close(self) -> None:
+        self.relay.close()
+        self.simulation.close()
+
+    def _ran(self, done: Slice, lasts: int) -> None:
+        self.relay.collect(self.simulation.now + lasts, self.machine.wake)
 
 
 def require(tool: str) -> None:

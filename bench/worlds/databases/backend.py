@@ -85,6 +85,10 @@ class Backend(ABC):
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
         """See the lever `Writes`. Only a back end that fires the moment `writes` is asked."""
 
+    def limits(self, servers: Mapping[str, Server]) -> list[str]:
+        """Sentences on what these servers have done that this back end does not support."""
+        return []
+
     def completed(self, record: WorldRecord) -> WorldRecord:
         """The world's record with the observations of the back end."""
         return record

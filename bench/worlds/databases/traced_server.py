@@ -68,7 +68,7 @@ class TracedServer(Server):
         self._directory.mkdir()
 
     def kill(self, family: Family = "kill") -> None:
-        if family == "power":
+        if family in ("power", "disk.torn", "disk.reorder"):  # the last two are power failures without a stall
             self.machine.kill()
             self._relay.cut_power(self.name)
         super().kill(family)

@@ -274,6 +274,7 @@ def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFix
 
 @pytest.mark.servers
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: Callable[[str], None]) -> None:
     toolchain("go")
     program = languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute(), "-ldflags=-X main.bug=reads-locally")

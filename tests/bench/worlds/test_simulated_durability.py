@@ -120,7 +120,7 @@ def test_the_events_say_when_the_power_fails_and_leave_out_faults_that_hit_nobod
 )
 def test_a_warning_names_the_files_that_a_power_failure_cannot_test(variant: str, family: str, files: list) -> None:
     warnings = database(variant, faults(family, [("complete", "write")], SECOND)).record.warnings
-    assert [each.rpartition(": ")[2] for each in warnings if "mapped for writing" in each] == files
+    assert [each.rpartition(": ")[2] for each in warnings if "mapped files" in each] == files
 
 
 @pytest.mark.parametrize(("world", "says"), [("simulated", "unsynced changes of n1/"), ("local", "only killed")])

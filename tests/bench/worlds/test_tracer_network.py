@@ -5,19 +5,17 @@ import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
+from tempfile import NamedTemporaryFile, TemporaryDirectory
 
 import pytest
-from traced import PROGRAMS, needs_tracer
+from traced import ADDRESS, PROGRAMS, Host, needs_tracer
 
+from splitbrain.bench.worlds.tracer.limits import limits_in
 from splitbrain.bench.worlds.tracer.machine import Machine
-from splitbrain.bench.worlds.tracer.relay import Relay
-from splitbrain.bench.worlds.tracer.simulation import Simulation
-from splitbrain.bench.worlds.tracer.tracer import Slice
-from splitbrain.support.units import SECOND
 
 pytestmark = needs_tracer
 
-ADDRESS, LOOPBACK = "198.19.7.1", "127.0.0.1"
+LOOPBACK, OTHER = "127.0.0.1", "198.19.7.2"
 PYTHON = (sys.executable, "-IS", "-u")
 CASES = (
     *("addresses", "options", "wrong_options", "states", "large", "many", "datagrams", "datagrams_to_any_address"),
@@ -29,37 +27,18 @@ CASES = (
 )
 
 
-class Host:
-    """One machine on the bench's network."""
-
-    def __init__(self, folder: Path) -> None:
-        self.simulation = Simulation(folder, seed=1)
-        self.machine = Machine(self.simulation, "a", self._ran, ADDRESS)
-        self._relay = Relay(self.simulation, {"a": ADDRESS}, lambda _: self.machine.wake())
-        self._log = folder / "log"
-
-    def run(self, *command: str, seconds: int = 10) -> str:
-        """Start the program, if there is one, and let time pass. Returns all output so far."""
-        if command:
-            self.machine.start([command], ".", self._log, {"GREETING": "hello"})
-            self.machine.wake()
-        end = self.simulation.now + seconds * SECOND
-        while self.simulation.step(end):
-            pass
-        return self._log.read_text()
-
-    def close(self) -> None:
-        self._relay.close()
-        self.simulation.close()
-
-    def _ran(self, done: Slice, lasts: int) -> None:
-        self._relay.collect(self.simulation.now + lasts, self.machine.wake)
-
-
 @pytest.fixture
 def host(tmp_path: Path) -> Iterator[Host]:
     with closing(Host(tmp_path)) as made:
         yield made
+
+
+def run_on_other(host: Host, program: str, log: Path) -> str:
+    other = Machine(host.simulation, "b", lambda *_: None, OTHER)
+    other.start([(*PYTHON, "-c", program)], ".", log)
+    other.wake()
+    host.run()
+    return log.read_text()
 
 
 @pytest.mark.parametrize(
@@ -97,10 +76,67 @@ end = socket.socket(socket.AF_UNIX); end.connect("admin")
 for question in (b"a", b"b"): time.sleep(1); end.send(question); print(end.recv(9))
 """
     host.run(*PYTHON, "-c", server)
-    other = Machine(host.simulation, "b", lambda *_: None, "198.19.7.2")
-    other.start([(*PYTHON, "-c", client)], ".", tmp_path / "log")
-    other.wake()
-    assert host.run() == "b'A'\nb'B'\nclosed\n"
+    assert run_on_other(host, client, tmp_path / "log") == "b'A'\nb'B'\nclosed\n"
+
+
+def test_each_machine_has_its_own_interface_ports_and_abstract_sockets(host: Host, tmp_path: Path) -> None:
+    program = """
+import fcntl, signal, socket
+answers = [fcntl.ioctl(socket.socket(), 0x8915, name + bytes(40)) for name in (b"lo", b"eth0")]  # SIOCGIFADDR
+print(*(socket.inet_ntoa(answer[20:24]) for answer in answers))
+udp, far = (socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))
+local = socket.socket(socket.AF_UNIX)
+udp.bind(("127.0.0.1", 8125)); local.bind("\\0admin"); far.connect(("192.0.2.1", 9))
+print(far.getsockname()[0])
+signal.pause()
+"""
+    assert host.run(*PYTHON, "-c", program) == f"{LOOPBACK} {ADDRESS}\n{ADDRESS}\n"
+    assert run_on_other(host, program, tmp_path / "other") == f"{LOOPBACK} {OTHER}\n{OTHER}\n"
+
+
+def test_each_server_has_its_own_temporary_folders_and_a_restart_empties_two(host: Host, tmp_path: Path) -> None:
+    paths = [f"{folder}/splitbrain-own.lock" for folder in ("/tmp", "/var/tmp", "/run", "/dev/shm")]
+    program = f"import os\nfor path in {paths}: print(int(os.path.exists(path)), end=''); open(path, 'w')"
+    assert host.run(*PYTHON, "-c", program) == run_on_other(host, program, tmp_path / "other") == "0000"
+    assert not any(Path(path).exists() for path in paths)
+    host.machine.kill()
+    assert host.run(*PYTHON, "-c", program).endswith("1111")
+    host.machine.kill()
+    host.relay.cut_power("a")
+    assert host.run(*PYTHON, "-c", program).endswith("1100")
+
+
+@pytest.mark.parametrize("place", ["/tmp", "/dev/shm"])
+def test_the_user_s_folders_there_stay_visible_and_survive_a_restart(place: str, host: Host) -> None:
+    with TemporaryDirectory(dir=place) as folder:
+        Path(folder, "data").write_text("kept")
+        assert host.run("cat", f"{folder}/data") == "kept"
+        host.machine.kill()
+        host.relay.cut_power("a")
+        assert Path(folder, "data").read_text() == "kept"
+
+
+@pytest.mark.parametrize(("size", "is_copy"), [(10, True), (100_000, False)])
+def test_the_user_s_files_in_tmp_stay_visible(size: int, is_copy: bool, host: Host) -> None:
+    with NamedTemporaryFile(dir="/tmp") as file:
+        Path(file.name).write_bytes(bytes(size))
+        assert host.run("sh", "-c", f"wc -c < {file.name}; : > {file.name}") == f"{size}\n"
+        assert Path(file.name).stat().st_size == size * is_copy
+
+
+@pytest.mark.parametrize(
+    ("program", "limit"),
+    [
+        ("socket.socket(socket.AF_INET6)", "IPv6"),
+        ("socket.gethostbyname('absent.invalid')", "looked up a name"),
+        ("socket.socket(type=socket.SOCK_DGRAM).sendto(b'', ('239.1.1.1', 9))", "multicast"),
+        ("open('/proc/net/tcp')", "listed its sockets"),
+    ],
+)
+def test_a_limit_is_named(program: str, limit: str, host: Host, tmp_path: Path) -> None:
+    host.run(*PYTHON, "-c", f"import socket; {program}")
+    [sentence] = host.simulation.remarks + limits_in(tmp_path / "log")
+    assert limit in sentence
 
 
 def test_the_machine_has_no_ipv6(host: Host) -> None:
