@@ -34,6 +34,7 @@ SETTINGS = {
     "postgres": Settings("postgres", '"$@"', '"$@" --fsync=off', servers=1, restart=2),
     "zookeeper": Settings("java", '"$@"', '-Dzookeeper.forceSync=no "$@"', servers=3, restart=4),
 }
+ZOOKEEPER = pytest.param("zookeeper", marks=pytest.mark.long)
 
 
 def with_power_failures(system: str, arguments: str, installed: Installed, folder: Path, seed: int = 1) -> RunResult:
@@ -52,14 +53,14 @@ def with_power_failures(system: str, arguments: str, installed: Installed, folde
     return run(system, workload="set", world="simulated", seed=seed, rate=20, schedule=schedule, trials=False, **given)
 
 
-@pytest.mark.parametrize("system", SETTINGS)
+@pytest.mark.parametrize("system", ["etcd", "redis", "postgres", ZOOKEEPER])
 def test_a_database_that_syncs_survives(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].safe, installed, tmp_path)
     assert result.grade == "valid", result.record.sentence
     assert [effect.count for effect in result.record.effects] == [SETTINGS[system].servers] * 3
 
 
-@pytest.mark.parametrize("system", [name for name, settings in SETTINGS.items() if settings.weak])
+@pytest.mark.parametrize("system", ["redis", "postgres", ZOOKEEPER])
 def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].weak, installed, tmp_path)
     assert result.record.sentence.startswith("lost")
