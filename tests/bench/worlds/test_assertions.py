@@ -238,6 +238,8 @@ def test_the_bug_of_a_service_shrinks_and_replays(capsys: pytest.CaptureFixture[
 
 
 @pytest.mark.servers
+@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("in_go")
 @needs_tracer
 def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.CaptureFixture[str]) -> None:
