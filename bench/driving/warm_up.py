@@ -269,7 +269,7 @@ def _is_answer(request: Request, completion: Completion) -> bool:
 def _not_served(what: str, patience: int, failure: Update) -> str:
     return (
         f"before any fault, {what} within {patience / SECOND:g} s; the last {failure.op.f} of {failure.op.node} ended "
-        f"with: {_error(failure.completion)}. Check the adapter and the servers' logs, or set `starts_within` for a "
+        f"with: {_error(failure.completion)}. See the servers' logs, or set `starts_within` for a "
         "cluster that needs longer"
     )
 
