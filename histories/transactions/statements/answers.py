@@ -12,9 +12,12 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
+from ...formats.error_texts import is_lost, text_of_error
 from ...formats.inference.draft import Draft
+from ...formats.inference.errors import DoubtfulErrors, answers_in
 from ...formats.inference.signs import is_negative
 from ...formats.notations.forms import value_of
+from ...formats.notations.lines import Record
 from ...formats.vocabulary import (
     MAYBE_NO_ROWS,
     NO_ROWS,
@@ -29,6 +32,7 @@ from ...formats.vocabulary import (
 from ...operation import Outcome
 from ...reading import ALL, word
 from ..columns import DELETE, SCAN
+from .remarks import Remarks, tells_of_trouble
 from .statement import BEGIN, COMMIT, ENDS, READ, STEPS, Statement
 
 WORDS: Final = 4
@@ -56,6 +60,8 @@ class Answers:
         self.has_texts = str in map(type, written)
         self.meanings: dict[tuple[Any, ...], str] = {}
         self.asked: set[str] = set()
+        self.doubtful = DoubtfulErrors(draft)
+        self.remarks = [Remarks(field, statements, self._has_succeeded) for field in draft.having("remark")]
 
     def read(self, statement: Statement, *, has_input: bool = False) -> Answer:
         """The answer. This also sets the outcome and the error of the statement.
@@ -66,7 +72,7 @@ class Answers:
         if record is None:
             statement.outcome = "info"
             return answer
-        said = [("error", value) for field in self.errors if (value := record.get(field))]
+        said = [("error", _text(value)) for field in self.errors if (value := record.get(field))]
         said += [("outcome", value) for field in self.outcomes if (value := record.get(field)) is not None]
         for field in self.outputs if has_input else self.results:
             if (value := record.get(field)) is not None and not (has_input and value in self._inputs(statement)):
@@ -78,14 +84,35 @@ class Answers:
                 self._take(decoded(value), kind, answer, said)
         if said:
             self._conclude(statement, answer, said)
+        if self.remarks and statement.outcome != "fail" and kind in (*STEPS, COMMIT):
+            texts = [text for each in self.remarks if (text := each.doubtful(record))]
+            known = [text for text in texts if reach_of(text)]  # beside these, `level=error` adds nothing
+            self._conclude(statement, answer, [*said, *(("note", text) for text in known or texts)])
         return answer
+
+    def ask(self) -> None:
+        """Note the question about the errors that may be answers, once all statements are read."""
+        self.doubtful.ask()
+
+    def has_error(self, statement: Statement) -> bool:
+        """Whether a statement has an error, also in the place of its result."""
+        record = statement.response or {}
+        words = (record.get(field) for field in (*self.outcomes, *self.results, *self.draft.having("remark")))
+        return any(map(record.get, self.errors)) or any(isinstance(each, str) and reach_of(each) for each in words)
+
+    def _has_succeeded(self, record: Record) -> bool:
+        """Whether a record has rows, or a count of some."""
+        cells = (decoded(record.get(field)) for field in (*self.counts, *self.results))
+        return any((type(each) is int and each > 0) or (type(each) is list and each) for each in cells)
 
     def _inputs(self, statement: Statement) -> list[Any]:
         return [statement.request.get(field) for field in self.draft.having("input", "value")]
 
     def _take(self, value: Any, kind: str, answer: Answer, said: list[tuple[str, Any]]) -> None:
         """Note one cell as the result, as a count, or as a word about the outcome."""
-        if isinstance(value, list | tuple | dict):
+        if kind == COMMIT and isinstance(value, list | tuple | dict) and value:
+            said.append(("result", _text(value)))
+        elif isinstance(value, list | tuple | dict):
             answer.result = value if value or answer.result is None else answer.result
         elif kind in (READ, SCAN) and answer.result is None:
             meaning = self._meaning("read", kind, value) if type(value) in (str, bool) or value == -1 else "value"
@@ -102,10 +129,10 @@ class Answers:
         """Find the outcome and the count in the words. A refusal counts unless another word leaves it open."""
         troubles: dict[str, str] = {}
         for place, value in said:
-            is_remark = place == "error" and self._is_answered(statement.kind, answer, said)
+            is_remark = place in ("error", "note") and self._is_answered(statement.kind, answer, said)
             meaning = self._meaning("remark" if is_remark else place, statement.kind, value_of(value))
             if meaning in ("fail", "info"):
-                is_open = meaning == "info" and re.search(UNSURE, str(value))
+                is_open = meaning == "info" and _is_unsure(str(value))
                 troubles[str(value)] = "open" if is_open else meaning
             elif meaning == "absent":
                 answer.count = 0
@@ -123,7 +150,7 @@ class Answers:
     def _meaning(self, place: str, kind: str, value: Any) -> str:
         """The meaning of a word in an `error`, an `outcome`, a `result`, or in place of what a `read` found.
 
-        A `remark` is an error beside an answer.
+        A `note` is a text in a field that also has other texts. A `remark` is an error or a note beside an answer.
         """
         key = place, kind, type(value), value
         if key not in self.meanings:
@@ -137,13 +164,15 @@ class Answers:
             return given
         if place == "remark":
             meanings = self._of_remark(kind, value)
+        elif place == "note":
+            meanings = self._of_note(kind, value)
         else:
             meanings = self._of_read(kind, value) if place == "read" else self._of_word(place, kind, value)
         if len(meanings) == 1:
             return meanings[0]
+        if meanings[0] == "info" and {*meanings} <= {"info", "fail", "absent"}:
+            return self.doubtful.decide(f, said, meanings)
         if said not in self.asked and len(self.asked) >= WORDS:
-            if place == "error" and {*meanings} == {"info", "fail"}:  # free text never says that nothing was done
-                return "info"
             return self.draft.given_meaning(f, ALL) or self.draft.meaning(ALL, meanings, f)
         self.asked.add(said)
         return self.draft.meaning(said, meanings, "" if isinstance(value, str) and place != "remark" else f)
@@ -155,7 +184,7 @@ class Answers:
         if not isinstance(value, str):
             return ("value",) if value is True else ("value", "null")
         known = _known(value, kind)
-        if known == "info" and re.search(MAYBE_NO_ROWS, value):
+        if known == "info" and (re.search(MAYBE_NO_ROWS, value) or answers_in(value, "read")):
             return ("info", "null")
         if known in ("fail", "info", "absent", "null") or count_in(value) is not None:
             return (known or "ok",)
@@ -170,6 +199,13 @@ class Answers:
             return meanings[:1]
         is_settled = reach_of(str(value)) or "ok" in meanings or {*meanings}.isdisjoint(("info", "fail"))
         return meanings if is_settled else (*meanings, "ok")
+
+    def _of_note(self, kind: str, text: str) -> Sequence[str]:
+        """The meanings of a text that may be an error. Only that of a known engine surely is one."""
+        meanings = self._of_word("error", kind, text)
+        if reach_of(text) or "ok" in meanings:
+            return meanings
+        return (*meanings, "ok") if tells_of_trouble(text) else ("ok", *meanings)
 
     def _of_word(self, place: str, kind: str, value: Any) -> Sequence[str]:
         """The meanings that an error, an outcome, or the result of a change or of a commit may have."""
@@ -189,9 +225,11 @@ class Answers:
             return ("info", "fail")
         if known in (None, "info") and kind in STEPS and re.search(MAYBE_NO_ROWS, str(value)):
             return ("info", "fail", "absent")
-        if known is not None and not (value is True and place == "error"):
+        if known == "info" or (place == "error" and (known is None or value is True)):
+            return ("info", *answers_in(value, "read" if kind in (READ, SCAN) else "txn"))
+        if known is not None:
             return (known,)
-        return ("info", "fail") if place == "error" or is_negative(value) else ("info", "ok", "fail")
+        return ("info", "fail") if is_negative(value) else ("info", "ok", "fail")
 
     def _is_success(self, place: str, code: int) -> bool:
         """Whether a number is 0 as in C, the one count that all commits give, or one of the versions that they give."""
@@ -214,14 +252,22 @@ def _known(value: Any, kind: str) -> str | None:
     if re.search(NO_ROWS, text):
         return "absent"
     if re.search(REFUSED, text):
-        return "info" if re.search(UNSURE, text) else "fail"
+        return "info" if _is_unsure(text) else "fail"
     return known_meaning(value)
 
 
 def _is_notice(value: Any) -> bool:
     """Whether this is a notice or a warning that tells of no refusal and of no lost connection."""
     text = str(value)
-    return bool(re.match(NOTICE, text)) and not (reach_of(text) or re.search(REFUSED, text) or re.search(UNSURE, text))
+    return bool(re.match(NOTICE, text)) and not (reach_of(text) or re.search(REFUSED, text) or _is_unsure(text))
+
+
+def _is_unsure(text: str) -> bool:
+    return is_lost(text) or re.search(UNSURE, text) is not None
+
+
+def _text(value: Any) -> Any:
+    return text_of_error(value) if isinstance(value, list | tuple | dict) else value
 
 
 def decoded(cell: Any) -> Any:

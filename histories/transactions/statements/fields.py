@@ -1,42 +1,35 @@
-"""Finds the meaning of each field of a log, and asks about an unknown field that could change the verdict."""
+"""Finds the meaning of each field of a log. Options and times are left to the general reader."""
 
+import re
 from collections.abc import Iterator, Sequence
+from itertools import product
 from typing import Any, Final
 
-from splitbrain.errors import HistoryError
-
+from ...formats.application.layout import functions_of
 from ...formats.field_names import (
-    CIRCUMSTANCES,
-    HARMLESS,
-    MACHINES,
     OF_SQL,
     OF_STATEMENTS,
-    QUALIFIERS,
     named,
     stem,
     suggested,
 )
 from ...formats.inference.draft import Draft
+from ...formats.inference.events import SAMPLE, Events
+from ...formats.inference.layout import take_options
 from ...formats.inference.signs import invokes
 from ...formats.notations.records import BEGINNING
 from ...formats.vocabulary import BOUNDARIES, OPERATIONS, SCANNING, known_meaning, normal, operation
-from ...reading import Doubt, Options, Reading, field_option, word
+from ...reading import Options, Reading, field_option
 from ..columns import APPEND, DELETE, SCAN
 from . import sql
 from .log import Log
-from .statement import BEGIN, COMMIT, READ, STEPS, WRITE, Statement
+from .statement import READ, SETTING, STEPS, WRITE
 
-FEW: Final = 8
-"""A field with more different values than this measures or numbers something, and holds no outcomes or tables."""
-
-_MEANINGS: Final = (
-    *("txn", "f", "low", "high", "where", "table", "rows", "client", "type", "outcome", "error", "key"),
-    *("call", "return", "time", "duration", "value", "input", "output", "found"),
-)
-"""A field gets the first of these meanings that fits it."""
+_OF_STATEMENTS: Final = ("txn", "f", "low", "high", "where", "table", "rows")
+_OTHERS: Final = ("client", "outcome", "error", "key", "value", "input", "output", "found")
+"""A field gets the first meaning that fits it. Those of times come between these two groups."""
 _OF_SEVERAL: Final = ("rows", "outcome", "error", "output")
 """The meanings that several fields may have, such as `rows` and `rowcount`."""
-_REMARKS: Final = frozenset(("f", "client", "node", "id", "index", "time", "call", "return", "duration", "remark"))
 
 _KINDS: Final = {
     **dict.fromkeys(("read", "get"), READ),
@@ -45,16 +38,14 @@ _KINDS: Final = {
     DELETE: DELETE,
     APPEND: APPEND,
 }
-_MEANS_MORE: Final = Doubt(
-    "a part of the statement or of its answer",
-    "name it in --fields as outcome, rows, output, table, low, high or where",
-)
 
 
 def kind_of(name: object, options: Options) -> str | None:
     """The kind of a statement, by its name or by its SQL; None if it is not known."""
     if not isinstance(name, str):
         return None
+    if options and is_left_out(name, options):
+        return SETTING
     name = options.get(("f", name), name)
     if kind := sql.kind_of(name):
         return kind
@@ -63,19 +54,31 @@ def kind_of(name: object, options: Options) -> str | None:
     return boundary or _KINDS.get(plain) or _KINDS.get(operation(name))
 
 
+def is_left_out(name: str, options: Options) -> bool:
+    """Whether the user has said `--f NAME=none`, with the whole statement or with its first words."""
+    return any(begins_with(name, start) for (flag, start), meant in options.items() if (flag, meant) == ("f", "none"))
+
+
+def begins_with(text: str, start: str) -> bool:
+    return re.match(rf"(?i)\s*{re.escape(start)}(?!\w)", text) is not None
+
+
 def draft_of(log: Log, options: Options) -> Draft:
-    """A reading with the fields that have each meaning."""
+    """A reading with the fields that have each meaning. Raises HistoryError for options that do not fit the log."""
     draft = Draft(options, Reading(records=len(log.records)))
-    for (flag, name), said in options.items():
-        if flag == "fields":
-            names, _, unit = said.partition(":")
-            draft.fields[name] = tuple(filter(None, names.split("+")))
-            draft.units |= {name: unit} if unit else {}
-        elif flag == "none":
-            draft.fields["none"] = (*draft.having("none"), name)
-    for meaning in _MEANINGS:
-        fitting = [name for name in draft.free(_candidates(log, draft, meaning)) if _fits(log, draft, meaning, name)]
-        draft.give(meaning, *(fitting if meaning in _OF_SEVERAL else fitting[:1]))
+    take_options(draft, log.table)
+    _give(log, draft, _OF_STATEMENTS)
+    _find_times(log, draft)
+    _give(log, draft, _OTHERS)
+    return draft
+
+
+def first_draft(log: Log, options: Options) -> Draft:
+    """A reading of the first records, with only the fields of the statement and of its transaction."""
+    draft = Draft(options, Reading(records=len(log.records)))
+    draft.fields = {each: (options["fields", each],) for each in ("txn", "f") if options.get(("fields", each))}
+    draft.fields["none"] = tuple(name for flag, name in options if flag == "none")
+    _give(log, draft, ("txn", "f"))
     return draft
 
 
@@ -90,28 +93,35 @@ def is_only_sql(log: Log, draft: Draft) -> bool:
     return is_sql(log, draft) and not any(isinstance(name, str) and operation(name) in OPERATIONS for name in names)
 
 
-def account_for_others(log: Log, draft: Draft, statements: Sequence[Statement]) -> list[str]:
-    """Ask about the fields without a meaning that could change the verdict. Returns a warning about the others.
+def _give(log: Log, draft: Draft, meanings: Sequence[str]) -> None:
+    for meaning in meanings:
+        fitting = [name for name in draft.free(_candidates(log, draft, meaning)) if _fits(log, draft, meaning, name)]
+        draft.give(meaning, *(fitting if meaning in _OF_SEVERAL else [] if draft.having(meaning) else fitting[:1]))
 
-    Raises HistoryError for a field that is known to change what a statement means.
-    """
-    others = draft.free(log.names)
-    if others and not draft.having("client", "txn"):
-        advice = f"say --fields client=FIELD or txn=FIELD, or none={'+'.join(others)} if there is one session"
-        raise HistoryError(f"no field says whose a statement is: {advice}", log.path)
-    passed_over = []
-    for field in others:
-        if (stem(field) in QUALIFIERS or "expected" in suggested(field)) and log.values(field):
-            advice = f"if it changes no result, say --fields none={field}"
-            raise HistoryError(f"statements with the field {field} cannot be judged: {advice}", log.path)
-        if _is_harmless(field):
-            continue
-        if _may_matter(field, statements):
-            draft.ask(f"what `{field}` is", {"no meaning": field_option("none", field)}, _MEANS_MORE)
-        else:
-            passed_over.append(field)
-    draft.fields["none"] = (*draft.having("none"), *others)
-    return [f"these fields are not known, and were passed over: {', '.join(passed_over)}"] if passed_over else []
+
+def _find_times(log: Log, draft: Draft) -> None:
+    """Find the fields that say when statements ran, if there are any. They may be those of whole transactions."""
+    search, rows = Events(draft, log.table), range(min(len(log.records), SAMPLE))
+    types = draft.having("type") or [f for f in draft.free(named("type", log.names)) if _has_invocations(log, draft, f)]
+    if types:
+        if not named("client", draft.free(log.names)) and not draft.is_given("client"):
+            draft.options = {**draft.options, **field_option("client", *draft.having("txn"))}
+            draft.fields["client"] = (*draft.having("txn"),)
+        draft.fields["type"] = (types[0],)
+        is_found = search.events(functions_of(draft.reading(), log.table), by_word=True)
+        draft.fields["type"] = (types[0],) * is_found
+        if is_found:
+            return
+    ids = log.table.joined([*named("client", log.names)[:1], *draft.having("txn")])
+    firsts = sorted({ids[row]: row for row in reversed(rows)}.values()) if draft.having("txn") else []
+    for by_name, some in product((True, False), filter(None, (rows, firsts))):
+        if search.interval(some, by_name=by_name):
+            return
+
+
+def _has_invocations(log: Log, draft: Draft, field: str) -> bool:
+    """Whether a field has a word such as `invoke`. In one that has `begin` and `select`, that is none."""
+    return any(map(invokes, _first_values(log, field))) and not _fits(log, draft, "f", field)
 
 
 def _candidates(log: Log, draft: Draft, meaning: str) -> list[str]:
@@ -128,8 +138,6 @@ def _fits(log: Log, draft: Draft, meaning: str, field: str) -> bool:
     """Whether the values in a field allow the meaning that its name suggests."""
     if meaning == "f":
         return any(kind_of(each, draft.options) in STEPS for each in _first_values(log, field))
-    if meaning == "type":
-        return any(map(invokes, _first_values(log, field))) and not _fits(log, draft, "f", field)
     if meaning == "outcome" and not suggested(field).keys().isdisjoint(("output", "value")):
         return _has_outcomes_of_reads(log, draft, field)
     return True
@@ -153,29 +161,3 @@ def _has_sql(log: Log, field: str) -> bool:
     """Whether most texts in a field are SQL, and some of them read or change rows."""
     kinds = [sql.kind_of(each) for each in _first_values(log, field) if isinstance(each, str)]
     return 2 * kinds.count(None) <= len(kinds) and any(kind in STEPS for kind in kinds)
-
-
-def _is_harmless(field: str) -> bool:
-    return stem(field) in HARMLESS | MACHINES | CIRCUMSTANCES or not _REMARKS.isdisjoint(suggested(field))
-
-
-def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
-    """Whether the values of an unknown field set some statements apart, as a bound, a count or an outcome does.
-
-    A field of `begin` alone says how the transaction runs. A field that has one value everywhere says nothing, and
-    one that is everywhere with many values is a measurement.
-    """
-    on_steps, on_commits, on_begins = set[str](), set[str](), set[str]()
-    for each in statements:
-        value = (each.response or {}).get(field, each.request.get(field))
-        if each.kind in (*STEPS, COMMIT, BEGIN):
-            (on_steps if each.kind in STEPS else on_commits if each.kind == COMMIT else on_begins).add(word(value))
-    if (
-        1 < len(on_commits) <= FEW
-        or "false" in on_commits
-        or (on_commits == {"true"} and known_meaning(stem(field)) == "fail")
-    ):
-        return True
-    if on_steps <= {"null"}:
-        return False
-    return "null" in on_steps or 1 < len(on_steps) <= FEW or on_commits == {"null"}

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import cached_property
 from itertools import chain, islice
 from typing import Any
 
@@ -10,17 +11,20 @@ from msgspec import Struct
 from splitbrain.errors import HistoryError
 
 from ...formats.detect import is_edn
+from ...formats.error_texts import text_of_error
 from ...formats.field_names import LISTS, OF_STATEMENTS, stem, suggested
 from ...formats.notations import edn
 from ...formats.notations.forms import value_of
-from ...formats.notations.lines import Record
+from ...formats.notations.lines import Record, Source
 from ...formats.notations.records import BEGINNING, SIZE, Records, beginning, fields_of
 from ...formats.notations.variants import without_variants
+from ...formats.rows.table import Table
+from ...value import SCALARS
 from . import sql
 from .statement import STEPS
 
 
-class Log(Struct, frozen=True):
+class Log(Struct, frozen=True, dict=True):
     """The records of a file, and the line on which each begins. `names` are those of all fields."""
 
     path: str
@@ -32,6 +36,18 @@ class Log(Struct, frozen=True):
     def values(self, field: str) -> list[Any]:
         """The values in a field, without null."""
         return [value for record in self.records if (value := record.get(field)) is not None]
+
+    @cached_property
+    def table(self) -> Table:
+        """The records for the general reader. It needs no rows and no parameters, which would take long to convert."""
+        table = Table(Source(self.path, b""), ())
+        table.lines = [*self.lines]
+        for name in self.names:
+            column = [record.get(name) for record in self.records]
+            types = {*map(type, column)} - {type(None)}
+            table.raw[name] = column if types <= SCALARS else [None] * len(column)
+            table.types[name] = types if types <= SCALARS else set()
+        return table
 
 
 def first_records(data: bytes) -> Log:
@@ -91,9 +107,21 @@ def _as_json(form: Any) -> Any:
 
 def _flat(record: Record) -> Record:
     """The record with a field for each inner one, such as `result.rowCount`. Rows and parameters stay whole."""
+    record = _with_error_texts(record)
     inner = {name: value for name, value in record.items() if type(value) is dict and not _is_data(str(name), value)}
     others = {name: value for name, value in record.items() if name not in inner}
     return others | dict(fields_of(without_variants(inner)))
+
+
+def _with_error_texts(record: Record) -> Record:
+    """The record with a text for each error that is an object. One with only nulls in it is no error."""
+
+    def converted(name: str, value: Record) -> Any:
+        if "error" in suggested(name):
+            return text_of_error(value) if any(value.values()) else None
+        return value if _is_data(name, value) else _with_error_texts(value)
+
+    return {name: converted(str(name), value) if type(value) is dict else value for name, value in record.items()}
 
 
 def _is_data(name: str, value: Record) -> bool:

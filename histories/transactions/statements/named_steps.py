@@ -13,9 +13,9 @@ from ...operation import Value
 from ...reading import ALL
 from ..columns import APPEND, DELETE, EXISTS, SCAN
 from .answers import Answer, Answers, decoded
+from .column_types import as_number
 from .questions import COUNTS_UNCHANGED
 from .statement import READ, STEPS, WRITE, Blame, Statement
-from .table import as_number
 
 
 def add_steps(statements: Sequence[Statement], draft: Draft, path: str) -> None:
@@ -24,6 +24,7 @@ def add_steps(statements: Sequence[Statement], draft: Draft, path: str) -> None:
     with Blame(path) as blame:
         for blame.statement in statements:
             reader.read(blame.statement)
+    reader.answers.ask()
     _decode_numbers(statements, reader.written, draft)
 
 

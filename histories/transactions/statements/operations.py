@@ -8,12 +8,12 @@ from msgspec import Struct
 from ...formats.inference.draft import Draft
 from ...formats.rows.moments import in_time_order
 from ...operation import Operation, Outcome, Value
-from ..columns import EXISTS
+from ..columns import DELETE, EXISTS
 from ..session_files import request_of
 from ..step_lists import QUERIES
 from .questions import UNCOMMITTED_READS
 from .sessions import Transaction
-from .statement import Statement
+from .statement import READ, Statement
 from .uncommitted import reads_of
 
 
@@ -37,6 +37,7 @@ class _Part(Struct, frozen=True, gc=False):
 
 def operations_of(transactions: Sequence[Transaction], draft: Draft) -> tuple[list[Operation], list[tuple[int, str]]]:
     """The operations in the order of their calls, and the name of the session or transaction of each process."""
+    _drop_implied(transactions)
     parts = [part for transaction in transactions for part in _parts(transaction, draft)]
     calls, ends = [each.call for each in parts], [each.end for each in parts]
     processes, names = _processes(parts, ends)
@@ -64,6 +65,19 @@ def operations_of(transactions: Sequence[Transaction], draft: Draft) -> tuple[li
         )
         operations.append(operation)
     return operations, names
+
+
+def _drop_implied(transactions: Sequence[Transaction]) -> None:
+    """Drop each `exists` of a row that its transaction has read, and that nobody deletes. It costs the checker much."""
+    deleted = {key for each in transactions for own in each.statements for f, key, _ in own.steps if f == DELETE}
+    for transaction in transactions:
+        read = set()
+        for statement in transaction.statements:
+            for f, key, value in statement.steps if statement.outcome == "ok" else ():
+                if f == READ and value is not None:
+                    read.add(key)
+                elif f == EXISTS and value is None and key in read and key not in deleted:
+                    statement.steps = tuple(step for step in statement.steps if step != (f, key, None))
 
 
 def _parts(transaction: Transaction, draft: Draft) -> Iterator[_Part]:

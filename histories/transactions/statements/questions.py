@@ -5,6 +5,7 @@ from typing import Final
 from msgspec import Struct
 
 from ...formats.inference.draft import Draft
+from ...reading import Question
 
 
 class YesOrNo(Struct, frozen=True):
@@ -15,6 +16,8 @@ class YesOrNo(Struct, frozen=True):
     yes: str
     no: str
     usual: bool
+    only_excuses: bool = False
+    """Whether the other answer can only remove violations."""
 
     def given(self, draft: Draft) -> bool | None:
         """The answer of the user, if there is one."""
@@ -31,7 +34,8 @@ class YesOrNo(Struct, frozen=True):
             return given
         choices = [(self.yes, "true"), (self.no, "false")]
         ordered = choices if self.usual else choices[::-1]
-        draft.ask(self.subject, {label: {("answers", self.name): answer} for label, answer in ordered})
+        options = {label: {("answers", self.name): answer} for label, answer in ordered}
+        draft.questions.setdefault(self.subject, Question(self.subject, options, only_excuses=self.only_excuses))
         return self.usual
 
 
@@ -105,7 +109,15 @@ ROWS_REORDERED: Final = YesOrNo(
     no="the order that the engine gave",
     usual=True,
 )
+COMPUTED_IN_ORDER: Final = YesOrNo(
+    "computed-in-order",
+    "from which value an update such as `v = v + 1` computed the new one",
+    yes="from that of the last write, as under row locks",
+    no="that is not known",
+    usual=True,
+    only_excuses=True,
+)
 ALL: Final = (
     *(UNCOMMITTED_READS, ERRORS_ABORT, AUTOCOMMIT, AUTOCOMMIT_SESSIONS, SELECT_BEGINS, BEGIN_ENDS, BEGIN_COMMITS),
-    *(COUNTS_UNCHANGED, ROWS_FOUND, ROWS_REORDERED),
+    *(COUNTS_UNCHANGED, ROWS_FOUND, ROWS_REORDERED, COMPUTED_IN_ORDER),
 )

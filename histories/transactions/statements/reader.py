@@ -3,20 +3,22 @@
 from functools import partial
 from typing import Final
 
+from msgspec.structs import replace
+
 from splitbrain.errors import HistoryError
 from splitbrain.support.garbage_collection import without_collector
 
 from ...formats.inference.draft import Draft
 from ...formats.vocabulary import operation
 from ...history import History
-from ...labels import Labels
 from ...reading import NO_OPTIONS, Options
-from . import fields, named_steps, questions, sql_steps, uncounted
+from . import computed, fields, named_steps, questions, uncounted
 from .calls import first_field, statements_of
 from .log import Log, first_records, whole
 from .operations import operations_of
+from .other_fields import account_for_others
 from .sessions import transactions_of
-from .statement import BEGIN, COMMIT, ENDS, STEPS
+from .statement import BEGIN, COMMIT, ENDS, STEPS, Statement
 
 _NO_ENDS: Final = "the file has no commits, so each transaction counts as committed at its last statement"
 _NO_TIMES: Final = "the file lacks the starts or ends of statements, so real time orders only those of one session"
@@ -25,7 +27,7 @@ _NO_TIMES: Final = "the file lacks the starts or ends of statements, so real tim
 def read(name: str, data: bytes, options: Options) -> History | None:
     """The transactions in a log of statements; None if the file is something else. Raises HistoryError."""
     first = first_records(data)
-    draft = fields.draft_of(first, options)
+    draft = fields.first_draft(first, options)
     f = first_field(draft, "f")
     kinds = {fields.kind_of(record.get(f), options) for record in first.records}
     is_sure = not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_only_sql(first, draft) or draft.is_given("txn")
@@ -53,35 +55,42 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     options = {**options, **more}
     with without_collector():
         draft = _draft(log, options)
-        statements, unit = statements_of(log, draft)
-        warnings = [*log.warnings, *fields.account_for_others(log, draft, statements)]
-        statements.sort(key=lambda each: each.call or 0)
-        add_steps = sql_steps.add_steps if fields.is_sql(log, draft) else named_steps.add_steps
-        add_steps(statements, draft, log.path)
+        statements, labels = statements_of(log, draft)
+        warnings = [*log.warnings, *account_for_others(log, draft, statements)]
+        unjudged = _add_steps(statements, log, draft)
         transactions = transactions_of(statements, draft, log.path)
         uncounted.settle(transactions, draft, log.path)
+        computed.settle(transactions, draft)
         operations, clients = operations_of(transactions, draft)
-    is_timed = statements[0].call is not None
     if draft.having("txn") and not any(each.kind in (BEGIN, COMMIT) for each in statements):
         warnings.append(_NO_ENDS)
-    if not is_timed:
+    if labels.times == "none":
         warnings.append(_NO_TIMES)
     reading = draft.reading()
-    labels = Labels("numbers" if is_timed else "none", unit, 0, tuple(clients))
+    labels = replace(labels, clients=tuple(clients))
     empty = History(warnings=(*warnings, *map(str, reading.questions)), coarse=True, labels=labels)
-    history = empty.with_operations(operations).with_source(reading=reading)
+    history = empty.with_operations(operations).with_source(reading=reading, unjudged=unjudged)
     return history.with_reader(partial(_history, log, options)) if reading.questions else history
+
+
+def _add_steps(statements: list[Statement], log: Log, draft: Draft) -> str:
+    """Give the statements their outcomes and steps. Returns what these lack, if that could hide a violation."""
+    if not fields.is_sql(log, draft):
+        named_steps.add_steps(statements, draft, log.path)
+        return ""
+    from . import sql_steps  # its parser is slow to load
+
+    return sql_steps.add_steps(statements, draft, log.path)
 
 
 def _draft(log: Log, options: Options) -> Draft:
     """The reading of the fields, with the options that hold whether or not the log raises their question."""
     draft = fields.draft_of(log, options)
-    given = [field for meaning, names in draft.fields.items() if meaning != "none" for field in names]
-    if missing := [field for field in given if field not in log.names]:
-        raise HistoryError(f"no record has the field {missing[0]}: correct --fields", log.path)
     for question in questions.ALL:
         question.given(draft)
     if renamed := {name: meant for (flag, name), meant in options.items() if flag == "f"}:
         names = {name for name in log.values(first_field(draft, "f")) if isinstance(name, str)}
+        starts = {name for name, meant in renamed.items() if meant == "none"}
+        names |= {start for start in starts if any(fields.begins_with(each, start) for each in names)}
         draft.names = {name: operation(meant) for name, meant in renamed.items() if name in names}
     return draft

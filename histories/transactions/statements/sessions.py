@@ -40,7 +40,9 @@ class Transaction(Struct, frozen=True, gc=False):
 
 def transactions_of(statements: Sequence[Statement], draft: Draft, path: str) -> list[Transaction]:
     """The transactions that these statements form, in the order of their calls. Raises HistoryError."""
-    found = _Sessions(statements, draft, path).transactions()
+    found = [*_Sessions(statements, draft, path).transactions()]
+    for each in found if any(statement.is_in_batch for statement in statements) else ():
+        _require_whole_batches(each, path)
     return sorted(found, key=lambda each: (each.statements[0].call or 0, each.statements[0].line))
 
 
@@ -195,6 +197,15 @@ class _Sessions:
         return "info" if is_open else "ok"
 
 
+def _require_whole_batches(transaction: Transaction, path: str) -> None:
+    """Raises HistoryError for a failed `executemany`, unless its first executions are surely undone too."""
+    statements = transaction.statements
+    if transaction.outcome != "fail" or len(statements) == 1:
+        for each in (each for each in statements if each.is_in_batch and each.outcome == "fail"):
+            advice = "roll back after such an error, or record them one by one"
+            raise HistoryError(f"nobody knows which sets of parameters were done: {advice}", path, each.line)
+
+
 def _alone(group: Sequence[Statement]) -> Iterator[Transaction]:
     return (Transaction((each,), each.outcome) for each in group if each.kind in STEPS)
 
@@ -216,4 +227,4 @@ def _may_be_of_sqlite(statements: Sequence[Statement]) -> bool:
     has_tags = any(each.has_tag for each in steps)
     has_errors = any(reach_of(each.error) not in (None, "statement") for each in statements if each.error)
     has_dialect = any(_NOT_SQLITE.search(each.text) for each in statements)
-    return sql.kind_of(steps[0].text) in STEPS and not (has_tags or has_errors or has_dialect)
+    return any(sql.kind_of(each.text) in STEPS for each in steps) and not (has_tags or has_errors or has_dialect)

@@ -1,332 +1,252 @@
-"""Converts statements of SQL and their answers to the steps of transactions.
-
-A change also reads. An insert has found no row, and an update that counts 1 has found one:
-
-    insert into t values (1, 10)                                   r 1 null, w 1 10
-    update t set v = 11 where id = 1               1               exists 1, w 1 11
-    update t set v = 11 where id = 1               0               r 1 null
-    update t set v = v + 1 where id = 1 returning *   [[1, 11]]    r 1 10, w 1 11
-    delete from t where v > 5 returning *          [[1, 10]]       scan "value > 5" [[1, 10]], delete 1
-"""
+"""Converts statements of SQL and their answers to the steps of transactions."""
 
 import re
-from collections import Counter
-from collections.abc import Iterator, Sequence
-from itertools import chain, cycle
-from typing import Any, Final
+from collections import defaultdict
+from collections.abc import Sequence
+from functools import cache
+from typing import Any
 
-from msgspec import Struct
+from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
 from ...formats.inference.draft import Draft
-from ...formats.vocabulary import DUPLICATE
 from ...operation import Value
-from ...reading import Doubt
-from ..columns import DELETE, EXISTS, SCAN
-from ..predicates import KEYS, Comparison, literal_of, meets, parse
-from . import sql
+from ..columns import DELETE, SCAN
+from ..predicates import NULL, literal_of
+from . import results, sql
 from .answers import Answer, Answers, decoded
 from .calls import first_field
-from .questions import COUNTS_UNCHANGED, ROWS_REORDERED
-from .sql import INSERT, SELECT, Query
-from .statement import READ, RESET, SETTING, STEPS, WRITE, Blame, Statement
-from .table import KEY, VALUE, Plan, Row, Table, one_type
-
-_CELLS: Final = frozenset((int, float, str, bool))
-_UNKNOWN_ROWS: Final = "the rows that this statement changed are not known: record those of `returning *`"
-
-
-class _Bound(Struct, gc=False):
-    """A statement with its parts. `rows` is None unless the log has the rows of its result."""
-
-    statement: Statement
-    query: Query
-    constants: list[Value]
-    plan: Plan = Plan("", "", (), is_by_key=False)
-    answer: Answer | None = None
-    rows: tuple[Row, ...] | None = None
-    may_be_unchanged: bool = False
-    """Whether it is an update that counts 0, and whose rows may have had the new value already."""
-
-    @property
-    def columns(self) -> Iterator[str | None]:
-        """The column of each constant."""
-        return cycle((KEY, VALUE)) if self.query.verb == INSERT else iter(self.plan.columns)
-
-    @property
-    def key(self) -> Value:
-        """The key of a statement about one row, else None."""
-        return self.constants[-1] if self.plan.is_by_key else None
-
-    @property
-    def where(self) -> str:
-        """The condition as a predicate of scans."""
-        return self.plan.where.format(*map(literal_of, self.constants[self.query.new.count("?") :]))
-
-    @property
-    def sets_constant(self) -> bool:
-        """Whether it is an update that assigns its first constant."""
-        return self.query.new == "?"
+from .change_steps import UNEVEN_BATCH, Changes
+from .column_types import as_number
+from .execution import Execution
+from .fields import is_left_out
+from .possible_rows import PossibleRows, written_by
+from .query import INSERT, SELECT, STAR, Definition, Formula, Query
+from .questions import COMPUTED_IN_ORDER
+from .read_steps import Reads
+from .schema import KEYS, table_of
+from .sql_parser import query_of
+from .statement import SETTING, STEPS, WRITE, Blame, Statement
+from .table import Key, Table
+from .table_setup import definitions_in, without_setup
 
 
-def add_steps(statements: Sequence[Statement], draft: Draft, path: str) -> None:
-    """Give each statement its outcome and its steps. Raises HistoryError for one that does not show what was done."""
-    table, parameters = Table(), first_field(draft, "input")
-    _require_setup_first(statements, path)
-    with Blame(path) as blame:
-        bound = []
-        for blame.statement in statements:
-            if blame.statement.kind in STEPS:
-                given = decoded(blame.statement.request.get(parameters))
-                bound.append(_Bound(blame.statement, *sql.parse(blame.statement.text, given)))
-        plans = _plans(table, statements, bound, blame)
-        written = {constant for each in bound if each.query.verb != SELECT for constant in each.constants}
-        answers = Answers(draft, statements, written)
-        for statement in statements:
-            if statement.kind not in STEPS:
-                answers.read(statement)
-        for each in bound:
-            blame.statement, each.plan = each.statement, plans[each.query]
-            each.answer = answers.read(each.statement)
-            each.rows = _rows(each, each.answer, table, draft)
-        _unify_types(bound)
-        _mark_unchanged(bound, is_created=table.has_primary_key is not None)
-        for each in bound:
-            blame.statement = each.statement
-            each.statement.steps = tuple(_steps(each, draft))
-    _require_key(table, bound, path)
+def add_steps(statements: list[Statement], draft: Draft, path: str) -> str:
+    """Give each statement its outcome and its steps. One with several sets of parameters becomes several.
 
-
-def _require_setup_first(statements: Sequence[Statement], path: str) -> None:
-    """Raises HistoryError if the table is dropped or emptied between statements that use it."""
-    used = [place for place, each in enumerate(statements) if each.kind in STEPS]
-    for each in statements[used[0] : used[-1]]:
-        if each.kind == RESET:
-            raise HistoryError("this statement removes all rows: give each test a file of its own", path, each.line)
-
-
-def _plans(table: Table, statements: Sequence[Statement], bound: Sequence[_Bound], blame: Blame) -> dict[Query, Plan]:
-    """Learn the names of the columns from all statements, and then plan each query."""
-    for blame.statement in (each for each in statements if each.kind in (SETTING, RESET)):
-        if (created := sql.created(blame.statement.text)) and created[0] == bound[0].query.table:
-            table.create(*created[1:])
-    first: dict[Query, Statement] = {}
-    for each in bound:
-        first.setdefault(each.query, each.statement)
-    for query, blame.statement in first.items():
-        table.learn(query)
-    return {query: table.plan(query) for query in first}
-
-
-def _rows(bound: _Bound, answer: Answer, table: Table, draft: Draft) -> tuple[Row, ...] | None:
-    """The rows that a statement returned. After a change without `returning`, an empty list says nothing."""
-    query = bound.query
-    if bound.statement.outcome != "ok":
-        return None
-    if query.verb != SELECT and not answer.result:
-        return () if query.returns and answer.result is not None and not answer.count else None
-    if not draft.having("output", "value", "rows"):
-        raise HistoryError("no field has the results of reads: name it with --fields output=FIELD")
-    rows = table.rows(answer.result, bound.key, query.returns or 2)
-    if answer.count and not rows:
-        raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
-    if not _CELLS.issuperset(map(type, chain.from_iterable(rows))):
-        raise HistoryError("a key or a value in this result is null or a list: use numbers and texts")
-    if query.order and len(rows) > 1 and not isinstance(answer.result, dict) and not table.is_ordered(rows, query):
-        _doubt_order(bound.statement, draft)
-    return rows
-
-
-def _doubt_order(statement: Statement, draft: Draft) -> None:
-    """Ask about rows in a wrong order. No isolation level speaks of it, so it cannot make a log invalid."""
-    question, why = ROWS_REORDERED, f"the engine has sorted the rows of line {statement.line} wrongly"
-    if question.given(draft) is False:
-        raise HistoryError(why)
-    if question.given(draft) is None:
-        choices = {question.yes: {("answers", question.name): "true"}}
-        draft.ask(question.subject, choices, Doubt(question.no, why, only_adds=True))
-
-
-def _unify_types(bound: Sequence[_Bound]) -> None:
-    """Give the constants and the results of each column one type."""
-    cells = chain.from_iterable(chain.from_iterable(each.rows for each in bound if each.rows))
-    types = {*map(type, cells), *map(type, chain.from_iterable(each.constants for each in bound))}
-    if types in ({int}, {str}):
-        return
-    values: dict[str | None, list[Value]] = {KEY: [], VALUE: [], None: []}
-    for each in bound:
-        for column, constant in zip(each.columns, each.constants, strict=False):
-            values[column].append(constant)
-        values[KEY] += [key for key, _ in each.rows or ()]
-        values[VALUE] += [value for _, value in each.rows or ()]
-    typed = {column: one_type(found) for column, found in values.items()}
-    for each in bound:
-        each.constants = [typed[column](value) for column, value in zip(each.columns, each.constants, strict=False)]
-        each.rows = each.rows and tuple((typed[KEY](key), typed[VALUE](value)) for key, value in each.rows)
-
-
-def _mark_unchanged(bound: Sequence[_Bound], *, is_created: bool) -> None:
-    """Mark the updates whose count of 0 may be for an unchanged row.
-
-    A row can have had the value only from another statement, or from before the log, unless that creates the table.
+    Returns what the steps lack, if that could hide a violation. Raises HistoryError for a statement that does not show
+    what was done.
     """
-    counted = (each for each in bound if each.answer and each.answer.count == 0 and not each.statement.has_tag)
-    updates = [each for each in counted if each.sets_constant and each.rows is None]
-    written: Counter[Value] = Counter()
-    for each in bound if updates and is_created else ():
-        written.update(value for _, value in each.rows or ())
-        written.update(each.constants[1::2] if each.query.verb == INSERT else each.constants[: each.sets_constant])
-    for each in updates:
-        each.may_be_unchanged = not is_created or written[each.constants[0]] > 1
+    with Blame(path) as blame:
+        executions = _answered(statements, draft, blame)
+        by_table: dict[str, list[Execution]] = defaultdict(list)
+        for each in without_setup(statements, executions, blame):
+            by_table[each.query.table].append(each)
+        _require_distinct(by_table, blame)
+        definitions, lacking = definitions_in(statements, by_table, blame), ""
+        for name, own in by_table.items():
+            table = _with_rows(definitions.get(name), own, draft, blame)
+            lacking = _choose_columns(table, definitions.get(name), own, draft, blame) or lacking
+            table.is_plain = len(by_table) == len(table.key) == len(table.kept) == 1
+            _add_steps(table, own, draft, blame)
+    return lacking
 
 
-def _steps(bound: _Bound, draft: Draft) -> Iterator[Any]:
-    verb, count = bound.query.verb, bound.answer.count if bound.answer else None
-    if verb == INSERT:
-        yield from _insert(bound)
-    elif verb == SELECT:
-        yield _read(bound, bound.rows or ())
-    elif bound.rows:
-        yield from _change_with_rows(bound, bound.rows)
-    elif bound.statement.outcome == "ok" and (bound.rows == () or count == 0):
-        yield _no_change(bound, draft)
-    else:
-        yield from _change_by_count(bound, count)
+def _answered(statements: list[Statement], draft: Draft, blame: Blame) -> list[Execution]:
+    """Parse the statements, and read their answers."""
+    parsed, parameters, split = cache(query_of), first_field(draft, "input"), cache(sql.split)
+    batches: list[list[Execution] | None] = []
+    for statement in statements:
+        if statement.kind in STEPS or (statement.kind == SETTING and _is_select(statement, draft)):
+            blame.statement, (shape, tokens) = statement, split(statement.text)
+            query, given = parsed(shape), parameters and decoded(statement.request.get(parameters))
+            batches.append(_executions(statement, query, tokens, given) if query else [])
+        else:
+            batches.append(None)
+    changes = (each for batch in batches if batch for each in batch if each.query.verb != SELECT)
+    answers = Answers(draft, statements, {constant for each in changes for constant in each.constants[:-1]})
+    executions: list[Execution] = []
+    expanded: list[Statement] = []
+    for statement, batch in zip(statements, batches, strict=True):
+        if batch == []:  # it uses no table, but an error may end its transaction
+            statement.kind = SCAN if answers.has_error(statement) else SETTING
+        answer = answers.read(statement)
+        if batch and len(batch) > 1:
+            blame.statement = statement
+            _share(batch, answer)
+            expanded += (each.statement for each in batch)
+        else:
+            expanded.append(statement)
+            for each in batch or ():
+                each.answer = answer
+        executions += batch or ()
+    answers.ask()
+    statements[:] = expanded
+    return executions
 
 
-def _read(bound: _Bound, rows: tuple[Row, ...]) -> Any:
-    """The step that finds these rows by the condition of the statement."""
-    key = bound.key
-    if key is not None and (not rows or (len(rows) == 1 and rows[0][0] == key)):
-        return READ, key, rows[0][1] if rows else None
-    return SCAN, (None, None, bound.where), rows
+def _is_select(statement: Statement, draft: Draft) -> bool:
+    is_so = re.match(r"(?i)\s*(?:select|do)\b", sql.without_comments(statement.text))
+    return bool(is_so) and not is_left_out(statement.text, draft.options)
 
 
-def _insert(bound: _Bound) -> Iterator[Any]:
-    statement, keys = bound.statement, bound.constants[::2]
-    if len(keys) == 1 and statement.outcome == "fail" and re.search(DUPLICATE, statement.error or ""):
-        statement.duplicate = keys[0]
-    if statement.outcome == "ok" and bound.answer and bound.answer.count not in (None, len(keys)) and not bound.rows:
-        raise HistoryError(f"this insert of {len(keys)} rows counts {bound.answer.count}: record its error")
-    for key, value in zip(keys, bound.constants[1::2], strict=True):
-        yield from ((READ, key, None), (WRITE, key, value))
-    yield from ((READ, key, value) for key, value in bound.rows or ())
+def _executions(statement: Statement, query: Query, tokens: list[str], given: Any) -> list[Execution]:
+    """An execution for each set of parameters, of which `executemany` has several."""
+    if given and query.verb != SELECT and isinstance(given, list | tuple) and isinstance(given[0], list | tuple | dict):
+        return [Execution(statement, query, _constants(query, tokens, each)) for each in given]
+    return [Execution(statement, query, _constants(query, tokens, given))]
 
 
-def _no_change(bound: _Bound, draft: Draft) -> Any:
-    """The read of an update or a delete that changed no row. For MariaDB, the row may have had the new value."""
-    if bound.may_be_unchanged and not COUNTS_UNCHANGED.ask(draft):
-        return SCAN, (None, None, _all_of(bound.where, f"value <> {literal_of(bound.constants[0])}")), ()
-    return _read(bound, ())
+def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
+    constants = sql.constants_of(tokens, parameters)
+    for place in query.negated:
+        if not isinstance(number := as_number(constants[place]), int | float):
+            raise HistoryError(f"{literal_of(number)} has a minus before it, but is no number")
+        constants[place] = -number
+    if NULL in constants and any(constants[place] == NULL for place in query.where.compared):
+        raise HistoryError("this condition compares a column with null: write `is null`")
+    constants.append(NULL)
+    return constants
 
 
-def _change_by_count(bound: _Bound, count: int | None) -> Iterator[Any]:
-    """The steps of a change that returned no rows. Its condition must list the keys, and it must have changed all."""
-    statement, is_delete = bound.statement, bound.query.verb == DELETE
-    keys = _listed_keys(bound)
-    if count is None:
-        is_whole = bound.plan.is_by_key or (len(keys) == 1 and statement.outcome != "ok")
-    else:
-        is_whole = count == len(keys)
-    if not keys or not is_whole or not (is_delete or bound.sets_constant):
-        if statement.outcome == "fail":
-            return
-        raise HistoryError(_UNKNOWN_ROWS)
-    statement.is_uncounted = count is None and statement.outcome == "ok"
-    for key in keys:
-        if not statement.is_uncounted:
-            yield _found(key, "" if bound.plan.is_by_key else bound.where)
-        yield (DELETE, key, None) if is_delete else (WRITE, key, bound.constants[0])
+def _share(batch: Sequence[Execution], answer: Answer) -> None:
+    """Make a statement of each execution, with its share of the answer. Drivers give the sum of the counts."""
+    first, count, result = batch[0], answer.count, answer.result
+    if not first.query.shown and results.count_in(result) is not None:
+        result = None  # DuckDB's row has the count of the last execution only
+    has_row_each = isinstance(result, list | tuple) and len(result) == len(batch)
+    share = len(first.query.inserted) or 1
+    is_even = count in (None, 0, share * len(batch)) or (first.query.verb == INSERT and count == share)
+    if first.statement.outcome == "ok" and not (is_even and (has_row_each or not result)):
+        raise HistoryError(UNEVEN_BATCH)
+    for place, each in enumerate(batch):
+        each.statement = replace(each.statement, is_in_batch=True)
+        each.answer = Answer(count and share, [result[place]] if has_row_each else None)
 
 
-def _change_with_rows(bound: _Bound, rows: tuple[Row, ...]) -> Iterator[Any]:
-    """The steps of a change with `returning`. A delete returns the old rows, and an update the new ones."""
-    if bound.query.verb == DELETE:
-        yield _read(bound, rows)
-        yield from ((DELETE, key, None) for key, _ in rows)
-        return
-    if len(dict(rows)) < len(rows):
-        yield SCAN, (None, None, ""), rows  # in which the checker finds the row that is there twice
-        return
-    old = tuple((key, _value_before(bound, value)) for key, value in rows)
-    if all(value is not None for _, value in old):
-        yield _read(bound, old)
-    else:
-        keys = _listed_keys(bound)
-        if not keys or not dict(rows).keys() >= {*keys}:
-            others = (f"key <> {literal_of(key)}" for key, _ in rows)
-            yield SCAN, (None, None, _all_of(bound.where, *others)), ()
-        expression = "" if bound.sets_constant else bound.plan.new.format(*map(literal_of, bound.constants))
-        for key, value in rows:
-            yield _found(key, _all_of(bound.where, expression and f"{expression} = {literal_of(value)}"))
-    for key, value in rows:
-        yield WRITE, key, bound.constants[0] if bound.sets_constant else value
-        if bound.sets_constant and value != bound.constants[0]:
-            yield READ, key, value
+def _require_distinct(by_table: dict[str, list[Execution]], blame: Blame) -> None:
+    """Raises HistoryError if a table is named both with a schema and without one."""
+    for name, own in by_table.items():
+        if (short := name.partition(".")[2]) in by_table:
+            blame.statement = own[0].statement
+            raise HistoryError(f"{name} and {short} may be one table or two: name the schema in all statements")
 
 
-def _value_before(bound: _Bound, new: Value) -> Value:
-    """The integer from which an update computed this one by a sum or a product; None if it is not known."""
-    operand = bound.constants[0] if bound.constants else None
-    if type(new) is not int or type(operand) is not int:
-        return None
-    match bound.plan.new.replace(" ", ""):
-        case "value+{}" | "{}+value" | "value{}":  # in `value -1` the sign is a part of the constant
-            return new - operand
-        case "value-{}":
-            return new + operand
-        case "{}-value":
-            return operand - new
-        case "value*{}" | "{}*value" if operand and not new % operand:
-            return new // operand
+def _with_rows(definition: Definition | None, executions: Sequence[Execution], draft: Draft, blame: Blame) -> Table:
+    """The table of these executions, which get it and the rows of their results."""
+    table = table_of(definition, executions, blame)
+    for each in executions:
+        blame.statement, each.table = each.statement, table
+        results.read_result(each, draft)
+    results.unify_types(executions)
+    places_of_key = {query: query.where.places_of(table.key) for query in {each.query for each in executions}}
+    for each in executions:
+        if (places := places_of_key[each.query]) is not None:
+            each.only_key = tuple(map(each.constants.__getitem__, places))
+    table.begins_empty = bool(definition or _has_inserts(executions)) and _with_older_row(executions, blame) is None
+    results.require_same_spelling(executions, blame)
+    return table
+
+
+def _has_inserts(executions: Sequence[Execution]) -> bool:
+    return any(each.query.verb == INSERT for each in executions)
+
+
+def _makes_keys(execution: Execution) -> bool:
+    return execution.query.verb == INSERT or not execution.query.assigned.keys().isdisjoint(execution.table.key)
+
+
+def _with_older_row(executions: Sequence[Execution], blame: Blame) -> Execution | None:
+    """The first execution that has found a row which the log does not insert."""
+    table, inserted = executions[0].table, set[Key | None]((None,))
+    for each in executions:
+        if _makes_keys(each):
+            blame.statement = each.statement
+            inserted.update(key for key, _, _ in written_by(each))
+    for each in executions:
+        if each.rows or (each.answer.count and each.query.verb != INSERT):
+            keys = [each.only_key] if each.only_key else map(table.key_of, each.rows or ())
+            if not inserted.issuperset(keys):
+                return each
     return None
 
 
-def _found(key: Value, where: str) -> Any:
-    """The step that finds a row which meets a condition. If that is `value = 5`, it reads 5."""
-    predicate = parse(where) if where else None
-    if predicate and meets(predicate.of_key, key) and len(values := _listed(predicate.of_value)) == 1:
-        return READ, key, values[0]
-    return EXISTS, key, where or None
+def _choose_columns(
+    table: Table, definition: Definition | None, executions: Sequence[Execution], draft: Draft, blame: Blame
+) -> str:
+    """Find the columns on which answers depend. Returns why some of them are not judged, if that is so."""
+    queries = {each.query: each for each in executions}
+    observed = {name for names in {tuple(each.rows[0]) for each in executions if each.rows} for name in names}
+    observed |= {name for query in queries for name in query.where.tests}
+    unchanged = {each.query for each in executions if each.answer.count == 0}  # the values may have been there
+    observed |= {name for query in unchanged for name, term in query.assigned.items() if type(term) is int}
+    formulas = [(q, name, t.column) for q in queries for name, t in q.assigned.items() if isinstance(t, Formula)]
+    for _ in formulas:
+        observed |= {source for _, name, source in formulas if name in observed}
+    for name in sorted(observed & definition.generated) if definition else ():
+        blame.statement = next(each for each in executions if each.rows or each.query.where.tests).statement
+        raise HistoryError(f"the engine computes the column {name}, so it cannot be judged: select the other columns")
+    computed = {name for query, name, _ in formulas if name in observed and not _returns(query, name)}
+    lacking = ""
+    if computed and (not table.begins_empty or COMPUTED_IN_ORDER.given(draft) is False):
+        advice = (
+            "record the rows of `returning`" if table.begins_empty else "begin the log with the inserts of all rows"
+        )
+        lacking = f"the values that updates computed for {table.name}.{min(computed)} are not judged ({advice})"
+        for _ in formulas:
+            computed |= {name for _, name, source in formulas if source in computed}
+        observed -= computed
+    table.observed = tuple(name for name in table.columns if name in observed and name not in table.key)
+    return lacking
 
 
-def _listed_keys(bound: _Bound) -> list[Value]:
-    """The keys of a condition such as `key in (1, 2) and value > 5`; none if it does not list them."""
-    if bound.plan.is_by_key:
-        return [bound.key]
-    predicate = parse(bound.where)
-    return _listed(predicate.of_key) if predicate else []
+def _returns(query: Query, column: str) -> bool:
+    return column in query.shown or STAR in query.shown
 
 
-def _listed(comparisons: Sequence[Comparison]) -> list[Value]:
-    match comparisons:
-        case [Comparison(sign="=", constants=constants, modulus=0)]:
-            return [*dict.fromkeys(constants)]
-    return []
+def _add_steps(table: Table, executions: Sequence[Execution], draft: Draft, blame: Blame) -> None:
+    is_set_up = table.begins_empty or (table.has_primary_key is not None and _has_inserts(executions))
+    if not table.is_plain and not is_set_up and (older := _with_older_row(executions, blame)):
+        blame.statement = older.statement
+        advice = "begin the log with `create table` and the inserts of all rows"
+        raise HistoryError(f"this statement found a row that no statement inserts: {advice}")
+    reads = Reads(table, possible := PossibleRows(table, executions))
+    changes = Changes(reads, draft)
+    for each in executions:
+        blame.statement = statement = each.statement
+        if each.query.verb != SELECT:
+            statement.steps = tuple(changes.steps(each))
+        elif each.query.is_count and statement.outcome == "ok":
+            keys = possible.found_by(each, each.answer.count) if each.answer.count else []
+            if keys is None:
+                raise HistoryError("the rows that this statement counted are not known: select them instead")
+            statement.steps = tuple(reads.steps(each, [(key, {}) for key in keys]))
+        elif each.rows is not None:
+            if each.query.order and len(each.rows) > 1:
+                results.doubt_order(each, draft)
+            statement.steps = tuple(reads.steps(each, possible.with_keys(each, each.rows)))
+    _require_key(table, executions, blame)
 
 
-def _all_of(*conditions: str) -> str:
-    return " and ".join(filter(None, conditions))
+def _require_key(table: Table, executions: Sequence[Execution], blame: Blame) -> None:
+    """Raises HistoryError if two rows share a key, and the log does not show that it is one.
 
-
-def _require_key(table: Table, bound: Sequence[_Bound], path: str) -> None:
-    """Raises HistoryError if rows share their first column, and the log does not show that it is a key.
-
-    Else the second insert is a violation. A first column is a key if it is declared so, has the name of a key, or is
-    used to look up single rows.
+    Else the second insert is a violation. A column is a key if it is declared so, or has the name of a key. So is the
+    first of two, if it is used to look up single rows, or if no insert lists the columns.
     """
-    inserts = [each for each in bound if each.query.verb == INSERT and each.statement.outcome == "ok"]
-    is_named = any(each.query.key in KEYS for each in inserts) or not any(each.query.key for each in inserts)
-    is_used = any(each.plan.is_by_key for each in bound)
-    is_by_other = any(re.fullmatch(r"(?!key|value)\w+ ?= ?\{}", each.plan.where) for each in bound)
-    if table.has_primary_key or (table.has_primary_key is None and (is_used or (is_named and not is_by_other))):
-        return
-    deleted = {key for each in bound for f, key, _ in each.statement.steps if f == DELETE}
-    times: Counter[Value] = Counter()
-    for each in inserts:
-        times.update(each.constants[::2])
-        if twice := [key for key in each.constants[::2] if times[key] > 1 and key not in deleted]:
-            advice = "list the key first, or begin the log with a `create table` that has the primary key"
-            why = f"{literal_of(twice[0])} is inserted twice, so the first column may be no key: {advice}"
-            raise HistoryError(why, path, each.statement.line)
+    if table.has_primary_key is None and table.key:
+        is_usual = any(each.only_key for each in executions) or not any(each.query.named for each in executions)
+        if table.key[0] in KEYS or (len(table.columns) == 2 and is_usual):
+            return
+    present = set()
+    for each in () if table.has_primary_key else executions:
+        for f, register, _ in each.statement.steps if each.statement.outcome == "ok" else ():
+            if f == DELETE:
+                present.discard(register)
+            elif f == WRITE and _makes_keys(each):
+                if register in present:
+                    blame.statement = each.statement
+                    advice = "list the key first, or begin the log with a `create table` that has the primary key"
+                    raise HistoryError(f"two rows have the same {table.key[0]}, so it may be no key: {advice}")
+                present.add(register)

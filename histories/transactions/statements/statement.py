@@ -47,6 +47,8 @@ class Statement(Struct, gc=False):
     """Whether its count is from a tag of PostgreSQL, such as `UPDATE 0`."""
     is_uncounted: bool = False
     """Whether it is an update or a delete of one key that does not say whether it found the row."""
+    is_in_batch: bool = False
+    """Whether it is one of the executions of an `executemany`, which share their answer."""
     duplicate: Value = None
     """The key of an insert that was refused because its row was there."""
 

@@ -29,7 +29,7 @@ def reads_of(steps: Sequence[Any]) -> tuple[Any, ...]:
             if f not in QUERIES:
                 own.note(f, key, value)
             elif f == SCAN:
-                reads.append(own.scan_without(key, value))
+                reads += own.scan_without(key, value)
             else:
                 reads += own.read_without(f, key, value)
     except _Contradiction:
@@ -63,12 +63,15 @@ class _OwnWrites:
             return [(f, key, found[: -len(elements)])]
         return [(f, key, found)]
 
-    def scan_without(self, bounds: Any, rows: Any) -> Any:
-        """The scan with a predicate that leaves out the keys which the transaction has written."""
+    def scan_without(self, bounds: Any, rows: Any) -> list[Any]:
+        """The scan with a predicate that leaves out the keys which the transaction has written, if it has others."""
         own = [*self.values, *self.appended]
         if not own or len(bounds) not in (2, 3) or not all(isinstance(row, tuple) and len(row) == 2 for row in rows):
-            return SCAN, bounds, rows
+            return [(SCAN, bounds, rows)]
         low, high, where = (*bounds, "")[:3]
+        if isinstance(low, tuple) and high == (*low, 0) and not rows:  # of one cell
+            _require(self.values.get(low) is None or not _matches(where, low, self.values[low]))
+            return [] if low in self.values else [(SCAN, bounds, rows)]
         found = {str(key): value for key, value in rows}  # the names in an object of JSON are texts
         _require(len(found) == len(rows))
         for key, written in self.values.items():
@@ -79,7 +82,7 @@ class _OwnWrites:
                 _require(not (matches and _is_within(low, key, high)))
         others = " and ".join(filter(None, (where, *(f"key <> {literal_of(key)}" for key in own))))
         names = {*map(str, own)}
-        return SCAN, (low, high, others), tuple(row for row in rows if str(row[0]) not in names)
+        return [(SCAN, (low, high, others), tuple(row for row in rows if str(row[0]) not in names))]
 
 
 def _matches(where: str | None, key: Value, value: Value) -> bool | None:

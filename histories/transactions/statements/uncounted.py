@@ -10,6 +10,7 @@ from splitbrain.errors import HistoryError
 from ...formats.inference.draft import Draft
 from ...operation import Value
 from ..columns import DELETE, EXISTS, SCAN
+from .computed import OLD
 from .questions import ROWS_FOUND
 from .sessions import Transaction
 from .statement import READ, WRITE, Statement
@@ -59,12 +60,12 @@ class _Rows:
                 self.deletes[key].append(statement)
             elif f == SCAN:
                 self.seen.update(value)
-            elif f == READ and value is not None:
+            elif f == READ and value is not None and value is not OLD:
                 self.seen.add((key, value))
 
     def was_found(self, statement: Statement, transaction: Transaction) -> bool | None:
         """Whether a change of one key found its row; None if the log does not show it."""
-        [(f, key, value)] = statement.steps
+        f, key, value = next(step for step in statement.steps if step[0] != READ)
         if f == WRITE and (key, value) in self.seen and self.writes[key, value] == 1:
             return True
         if known := [*_presence(key, transaction, statement)]:

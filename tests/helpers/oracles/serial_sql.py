@@ -4,6 +4,7 @@ It shares no code with Splitbrain. The engine that made the log has said where e
 """
 
 import sqlite3
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 
@@ -13,31 +14,39 @@ from sql_logs import Entry
 def has_serial_order(log: Sequence[Entry], *, counts_unchanged: bool) -> bool:
     """Whether some order gives all answers. Without `counts_unchanged`, an update counts only rows that it changes."""
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as database:
-        database.execute("create table test (id int primary key, value int)")
+        tables = [database.execute(each.text) and each.sql.split()[2] for each in log if each.sql.startswith("create")]
+
+        def rows() -> set[tuple[object, ...]]:
+            return {(table, *row) for table in tables for row in database.execute(f"select * from {table}")}
 
         def gives(entry: Entry) -> bool:
-            before = {*database.execute("select * from test")}
+            before = set() if counts_unchanged else rows()
             try:
                 cursor = database.execute(entry.text)
             except sqlite3.IntegrityError:
                 return False
             if entry.rows is not None:
-                return sorted(map(list, cursor.fetchall())) == sorted(entry.rows)
+                return Counter(cursor.fetchall()) == Counter(map(tuple, entry.rows))
             if entry.sql.startswith("update") and not counts_unchanged:
-                return entry.count == len(before - {*database.execute("select * from test")})
+                return entry.count == len(before - rows())
             return entry.count == cursor.rowcount
 
-        def goes_on(left: Sequence[Sequence[Entry]]) -> bool:
-            for place, transaction in enumerate(left):
+        transactions, tried = [each for each in _committed(log) if each], set()
+
+        def goes_on(left: frozenset[int]) -> bool:
+            if (state := (left, frozenset(rows()))) in tried:
+                return False
+            tried.add(state)
+            for place in left:
                 database.execute("savepoint turn")
-                is_possible = all(map(gives, transaction)) and goes_on([*left[:place], *left[place + 1 :]])
+                is_possible = all(map(gives, transactions[place])) and goes_on(left - {place})
                 database.execute("rollback to turn")
                 database.execute("release turn")
                 if is_possible:
                     return True
             return not left
 
-        return goes_on([each for each in _committed(log) if each])
+        return goes_on(frozenset(range(len(transactions))))
 
 
 def _committed(log: Sequence[Entry]) -> Iterator[list[Entry]]:

@@ -12,17 +12,20 @@ import sql_engines
 from oracles.serial_sql import has_serial_order
 from sql_engines import Engine
 from sql_logs import RECORDERS, Entry, from_cursor, interleaving, mutated
+from sql_workloads import INCREMENTS, SEVERAL_TABLES, TWO_COLUMNS, Workload
 
 from splitbrain import check, load
 from splitbrain.errors import HistoryError
 
 
-def compare(engine: Engine, setting: str, promised: str, runs: int, folder: Path) -> None:
+def compare(
+    engine: Engine, setting: str, promised: str, runs: int, folder: Path, workload: Workload = TWO_COLUMNS
+) -> None:
     """Checks each log as it was recorded, and with one answer changed. `pytest -s` shows how many have each grade."""
     correct, anomalous = Counter[str](), Counter[str]()
     for seed in range(runs):
         random = Random(seed)
-        recorded = interleaving(engine, setting, random)
+        recorded = interleaving(engine, setting, random, workload)
         without_order = [log for log in (recorded, mutated(recorded, random)) if not _has_order(log, engine)]
         for name, recorder in RECORDERS.items():
             correct[grade := _grade(folder / name, text := recorder(recorded, engine), promised)] += 1
@@ -32,7 +35,8 @@ def compare(engine: Engine, setting: str, promised: str, runs: int, folder: Path
                 assert grade != "valid", text
     print(f"{engine.name}, {setting}: correct {dict(correct)}, without a serial order {dict(anomalous)}")  # noqa: T201
     assert correct["valid"] >= 0.9 * correct.total()
-    assert anomalous["invalid"] >= 0.8 * anomalous.total() > 0
+    least = 0.3 if workload is INCREMENTS else 0.8  # if the old values are guessed, a violation is a question
+    assert anomalous["invalid"] >= least * anomalous.total() > 0
 
 
 def _has_order(log: list[Entry], engine: Engine) -> bool:
@@ -52,6 +56,12 @@ def _grade(path: Path, text: str, level: str) -> str:
 @pytest.mark.parametrize("journal", ["wal", "delete"])
 def test_sqlite(journal: str, share: float, tmp_path: Path) -> None:
     compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(100 * share), tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workload", [SEVERAL_TABLES, INCREMENTS], ids=["several tables", "increments"])
+def test_sqlite_with_other_tables(workload: Workload, tmp_path: Path) -> None:
+    compare(sql_engines.sqlite(tmp_path, "wal"), "wal", "strict-serializable", 30, tmp_path, workload)
 
 
 def test_sqlite_in_the_default_mode_of_python(share: float, tmp_path: Path) -> None:
@@ -121,7 +131,8 @@ def mariadb(_wanted: None) -> Iterator[Engine]:
     ],
 )
 def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path) -> None:
-    compare(postgres, setting, promised, 40, tmp_path)
+    for workload in (TWO_COLUMNS, SEVERAL_TABLES, INCREMENTS):
+        compare(postgres, setting, promised, 15, tmp_path, workload)
 
 
 @pytest.mark.slow
@@ -131,4 +142,5 @@ def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path)
     [("serializable", "serializable"), ("repeatable read", "read-committed"), ("read uncommitted", "read-uncommitted")],
 )
 def test_mariadb(setting: str, promised: str, mariadb: Engine, tmp_path: Path) -> None:
-    compare(mariadb, setting, promised, 40, tmp_path)
+    for workload in (TWO_COLUMNS, SEVERAL_TABLES, INCREMENTS):
+        compare(mariadb, setting, promised, 15, tmp_path, workload)

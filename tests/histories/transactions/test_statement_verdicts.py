@@ -74,7 +74,7 @@ def of_sql(of_records: Grade) -> Grade:
             "1 update t set v = 11 where id = 1 and v = 10 => 1 | 2 update t set v = 12 where v = 10 and id = 1 => 0",
             "valid",
         ),
-        ("1 update t set v = 5 where v > 15 => 1", "refused"),
+        ("1 update t set v = 5 where v > 5 => 1", "refused"),
         ("1 update t set v = 11 where id = 9 => 1", "unknown"),
         ("1 select * from t where id = 1 => [[2, 20]]", "invalid"),
         ("1 select * from t where id = 1 => [[1, 10], [1, 10]]", "invalid"),
@@ -222,7 +222,7 @@ def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql:
         ("1 truncate t | 1 select * from t => []", "refused"),
         ("1 begin | 1 savepoint a", "refused"),
         ("1 insert into t values (1, 11) on conflict do nothing => 0", "refused"),
-        ("1 update t set v = 11 where id = 1 returning v, id => [[11, 1]]", "refused"),
+        ("1 update t set v = 11 where id = 1 returning v, id => [[11, 1]]", "valid"),
         ("1 update t set v = 11 where id = 1; delete from t => 1", "refused"),
     ],
 )
@@ -255,7 +255,7 @@ def test_a_declared_key_tells_a_violation_from_a_column_that_is_no_key(of_record
 
     assert grade() == "refused"
     assert grade("create table d (shift int, name varchar(9))") == "refused"
-    assert grade("create table d (shift int, name varchar(9), primary key (name))") == "refused"
+    assert grade("create table d (shift int, name varchar(9), primary key (name))") == "valid"
     assert grade("create table d (shift int primary key, name varchar(9))") == "invalid"
 
 

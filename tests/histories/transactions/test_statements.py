@@ -154,10 +154,10 @@ def test_sql_with_names_of_its_own(loaded: Any) -> None:
         ("session,op,key,zork | 1,begin,, | 1,read,x,1", "no field has the results of reads"),
         ("session,op,key,zork | 1,begin,, | 1,write,x,1", "no field has the values of writes"),
         ("tx,op,key,value,error | 1,write,x,1,timeout | 1,write,y,1, | 1,commit,,,", ":2: nobody knows whether"),
-        (sql(("begin", None), ("select count(*) from t", 3)), ":2: this SQL is not read"),
-        (sql(("begin", None), ("select * from t where v > 1 limit 1", [])), ":2: this SQL is not read"),
+        (sql(("begin", None), ("select sum(v) from t", 3)), ":2: this SQL is not read"),
+        (sql(("begin", None), ("select * from t where v > 1 limit 1", [[1, 2]])), ":2: this SQL is not read"),
         (sql(("begin", None), ("update t set v = v + 1", 2)), ":2: the rows that this statement changed"),
-        (sql(("begin", None), ("select * from t", []), ("select * from u", [])), ":3: SQL is read for one table"),
+        (sql(("begin", None), ("select * from t", []), ("select * from t, u", [])), ":3: this SQL is not read"),
     ],
 )
 def test_a_log_that_cannot_be_judged_is_refused_with_its_line(text: str, words: str, loaded: Any) -> None:

@@ -1,0 +1,221 @@
+"""The steps of inserts, updates and deletes. A change also reads: it has found its rows, or has found none.
+
+insert into t values (1, 10)                                   r 1 null, w 1 10
+update t set v = 11 where id = 1               1               exists 1, w 1 11
+update t set v = 11 where id = 1               0               r 1 null
+update t set v = v + 1 where id = 1 returning *   [[1, 11]]    r 1 10, w 1 11
+delete from t where v > 5 returning *          [[1, 10]]       scan "value > 5" [[1, 10]], delete 1
+"""
+
+import re
+from collections.abc import Iterator
+from typing import Any, Final
+
+from splitbrain.errors import HistoryError
+
+from ...formats.inference.draft import Draft
+from ...formats.vocabulary import DUPLICATE
+from ...operation import Value
+from ..columns import DELETE, EXISTS
+from ..predicates import literal_of
+from .computed import OLD, Computed
+from .execution import Execution, holds
+from .query import INSERT, Formula, Line, Opaque
+from .questions import COUNTS_UNCHANGED
+from .read_steps import Found, Reads
+from .statement import READ, WRITE
+from .table import PRESENT, Key, Row, Table
+
+UNEVEN_BATCH: Final = "the answer does not show what each set of parameters changed: record them one by one"
+_UNKNOWN_ROWS: Final = "the rows that this statement changed are not known: record those of `returning *`"
+
+
+class Changes:
+    """Makes the steps that change one table."""
+
+    def __init__(self, reads: Reads, draft: Draft) -> None:
+        self.reads, self.table, self.possible, self.draft = reads, reads.table, reads.possible, draft
+
+    def steps(self, execution: Execution) -> list[Any]:
+        """The steps of a change. Raises HistoryError if the log does not show what it did."""
+        statement, rows = execution.statement, execution.rows
+        if execution.query.verb == INSERT:
+            return [*self._insert(execution)]
+        if statement.outcome == "ok" and not rows and (rows is not None or execution.answer.count == 0):
+            return self._no_change(execution)
+        if statement.is_in_batch and statement.outcome == "ok" and len(execution.listed_keys() or ()) != 1:
+            raise HistoryError(UNEVEN_BATCH)
+        found = self._found(execution)
+        if found is None:
+            if statement.outcome == "fail":
+                return []
+            raise HistoryError(_UNKNOWN_ROWS)
+        statement.is_uncounted = not rows and execution.answer.count is None and statement.outcome == "ok"
+        if execution.query.verb == DELETE:
+            deletes = [step for key, _ in found for step in _deletes(self.table, key)]
+            return deletes if statement.is_uncounted else [*self.reads.steps(execution, found), *deletes]
+        return self._update(execution, found)
+
+    def _found(self, execution: Execution) -> Found | None:
+        """The rows that a change has found, with the cells that it returned; None if they are not known."""
+        rows, count = execution.rows, execution.answer.count
+        if rows and execution.query.assigned.keys().isdisjoint(self.table.key):
+            return self.possible.with_keys(execution, rows)
+        if (key := execution.only_key) is not None and count in (None, 1):
+            keys: list[Key] | None = [key]
+        elif rows or count is not None:
+            keys = self.possible.found_by(execution, len(rows) if rows else count or 0)
+        else:  # without an answer, the change is done if its one row matched
+            keys = execution.listed_keys() if execution.statement.outcome != "ok" else None
+            keys = keys if keys and len(keys) == 1 else None
+        return None if keys is None else [(key, rows[0] if rows else {}) for key in keys]
+
+    def _insert(self, execution: Execution) -> Iterator[Any]:
+        table, statement, count = self.table, execution.statement, execution.answer.count
+        rows = [*execution.inserted()]
+        if statement.outcome == "ok" and count not in (None, len(rows)) and not execution.rows:
+            raise HistoryError(f"this insert of {len(rows)} rows counts {count}: record its error")
+        for row in rows:
+            key, unknown = table.key_of(row), [name for name in (*table.key, *table.observed) if row[name] is None]
+            if key is None or unknown:
+                if statement.outcome == "fail":
+                    continue
+                raise _unknown_value(unknown[0])
+            if len(rows) == 1 and statement.outcome == "fail" and self._is_duplicate_key(statement.error or ""):
+                statement.duplicate = table.register(key, table.kept[0])
+            yield from _new_row(table, key, row)
+        for row in execution.rows or ():
+            if (key := table.key_of(row)) is not None:
+                yield from ((READ, table.register(key, name), row[name]) for name in table.observed if name in row)
+
+    def _is_duplicate_key(self, error: str) -> bool:
+        """Whether an insert was refused because of its key. In a wide table, another column may be unique too."""
+        is_of_key = len(self.table.columns) <= 2 or re.search(r"(?i)primary|_pkey", error)
+        return bool(is_of_key and re.search(DUPLICATE, error))
+
+    def _no_change(self, execution: Execution) -> list[Any]:
+        """The reads of a change that counts no row. For MariaDB, each matching row may have had the new values."""
+        if not self._may_be_unchanged(execution) or COUNTS_UNCHANGED.ask(self.draft):
+            return self.reads.steps(execution, ())
+        cells = [(name, value) for name, value in execution.assigned().items() if name in self.table.observed]
+        tests = [{name: f"value <> {literal_of(value)}"} for name, value in cells if value is not None]
+        return [step for test in tests for step in self.reads.steps(execution, (), test)]
+
+    def _may_be_unchanged(self, execution: Execution) -> bool:
+        """A row can have had a value only from another statement, or from before the log, unless that creates it."""
+        if execution.statement.has_tag or execution.rows is not None or not execution.query.assigned:
+            return False
+        for name, term in execution.query.assigned.items():
+            if isinstance(term, Formula) and term.column == name and term.operator != "*" and not term.is_second:
+                if term.line(execution.constants) != Line():
+                    return False
+            elif (value := execution.value_of(term, name)) is not None:
+                is_created = self.table.has_primary_key is not None
+                is_new = is_created and not self.possible.was_written(name, value, execution.statement)
+                if is_new or holds(execution.test(name), value) is False:
+                    return False
+        return True
+
+    def _update(self, execution: Execution, found: Found) -> list[Any]:
+        """The reads of the old rows, and then the writes."""
+        table, cells = self.table, execution.assigned()
+        is_constant = not execution.rows and None not in cells.values() and cells.keys().isdisjoint(table.key)
+        if is_constant and not execution.statement.is_uncounted:  # most updates, which need none of the rest
+            names = [name for name in table.kept if name in cells]
+            writes = [(WRITE, table.register(key, name), cells[name]) for key, _ in found for name in names]
+            return self.reads.steps(execution, found) + writes
+        updates = [_RowUpdate(execution, key, returned) for key, returned in found]
+        writes = [step for each in updates for step in each.writes()]
+        needed = [register for each in updates for register in each.needed]
+        if execution.statement.is_uncounted and writes:
+            return [*((READ, register, OLD) for register in needed), *writes]
+        execution.statement.is_uncounted = False
+        if not writes and execution.answer.count is None and not execution.rows:
+            return []  # it shows nothing, and nobody looks at what it changed
+        opaque = next((each.opaque for each in updates if each.opaque), "")
+        reads = self.reads.steps(execution, [(each.key, each.old) for each in updates], opaque=opaque)
+        if needed:
+            implied = {(EXISTS, register, None) for register in needed}
+            reads = [*((READ, each, OLD) for each in needed), *(step for step in reads if step not in implied)]
+        return [*reads, *writes]
+
+
+class _RowUpdate:
+    """The update of one row. `old` has the cells that the log shows, and `needed` the registers of those it lacks."""
+
+    def __init__(self, execution: Execution, key: Key, returned: Row) -> None:
+        self.table, self.execution = execution.table, execution
+        self.key, self.returned = key, returned
+        self.old = {name: value for name, value in returned.items() if name not in execution.query.assigned}
+        self.needed: list[Value] = []
+        self.opaque = ""
+        """An expression that cannot be followed back to the old row."""
+
+    def writes(self) -> list[Any]:
+        table, assigned = self.table, self.execution.query.assigned
+        if assigned.keys().isdisjoint(table.key):
+            cells = {name: self._new(name) for name in table.kept if name in assigned}
+            steps = [(WRITE, table.register(self.key, n), value) for n, value in cells.items() if value is not None]
+            return steps + self._contradictions(self.key, cells) if self.returned else steps
+        key = table.key_of(self.execution.assigned())
+        if key is None:
+            raise HistoryError(
+                "this SQL is not read, because the new key is no constant: record a delete and an insert"
+            )
+        cells = {name: self._new(name) if name in assigned else self._from(name, Line()) for name in table.observed}
+        return [*_deletes(table, self.key), *_new_row(table, key, cells), *self._contradictions(key, cells)]
+
+    def _contradictions(self, key: Key, cells: dict[str, Any]) -> list[Any]:
+        """The reads of returned cells that differ from the written ones."""
+        names = (name for name in self.table.observed if name in cells and name in self.returned)
+        return [(READ, self.table.register(key, n), self.returned[n]) for n in names if self.returned[n] != cells[n]]
+
+    def _new(self, name: str) -> Any:
+        """The value that is written to a column; None for an unknown value of a statement that has failed."""
+        execution, term = self.execution, self.execution.query.assigned[name]
+        if (value := execution.value_of(term, name)) is not None:
+            return value
+        if name not in self.table.observed:
+            return PRESENT
+        line = term.line(execution.constants) if isinstance(term, Formula) else None
+        if name in self.returned:
+            old = line.before(self.returned[name]) if line else None
+            if isinstance(term, Formula) and old is not None and term.column not in (*self.table.key, *self.old):
+                self.old[term.column] = old
+            elif not isinstance(term, Opaque) or term.reads_row:
+                self.opaque = f"({term.text if isinstance(term, Opaque) else name} = {literal_of(self.returned[name])})"
+            return self.returned[name]
+        if execution.statement.outcome == "fail":
+            return None
+        if line is None or not isinstance(term, Formula):
+            raise _unknown_value(name)
+        return self._from(term.column, line)
+
+    def _from(self, source: str, line: Line) -> Any:
+        """The value that is computed from an old cell. The key, the result or a test such as `v = 10` may show that."""
+        table, places = self.table, self.execution.query.where.listed.get(source, ())
+        tested = {source: self.execution.constants[places[0]]} if len(places) == 1 else {}
+        old = (tested | self.old | dict(zip(table.key, self.key, strict=True))).get(source)
+        if old is not None and float not in map(type, (old, line.factor, line.term)):
+            if (new := line.after(old)) is None:
+                raise _unknown_value(source)
+            return new
+        if source not in table.observed:
+            raise _unknown_value(source)
+        self.needed.append(table.register(self.key, source))
+        return Computed(self.needed[-1], line)
+
+
+def _new_row(table: Table, key: Key, row: dict[str, Any]) -> Iterator[Any]:
+    for name in table.kept:
+        register, value = table.register(key, name), row.get(name)
+        yield from ((READ, register, None), (WRITE, register, PRESENT if value is None else value))
+
+
+def _deletes(table: Table, key: Key) -> list[Any]:
+    return [(DELETE, table.register(key, name), None) for name in table.kept]
+
+
+def _unknown_value(column: str) -> HistoryError:
+    advice = f"give it as a constant, or record the rows of `returning {column}`"
+    return HistoryError(f"the value that this statement writes to the column {column} is not known: {advice}")

@@ -1,0 +1,88 @@
+"""One execution of a query: with its constants, its table and its answer."""
+
+from collections.abc import Iterator
+from functools import lru_cache
+from itertools import product
+
+from msgspec import Struct
+
+from splitbrain.errors import HistoryError
+
+from ...operation import Value
+from ..predicates import Predicate, literal_of, meets, parse
+from .answers import Answer
+from .query import DEFAULT, Query, Term
+from .statement import Statement
+from .table import Key, Row, Table
+
+
+class Execution(Struct, gc=False):
+    """A statement with its parts. `rows` is None unless the log has the rows of its result."""
+
+    statement: Statement
+    query: Query
+    constants: list[Value]
+    answer: Answer = None  # type: ignore[assignment]
+    table: Table = None  # type: ignore[assignment]
+    rows: list[Row] | None = None
+    only_key: Key | None = None
+    """The key of a statement whose whole condition is `id = 1`."""
+
+    def test(self, column: str, name: str = "value") -> str:
+        """The condition on one column, as a predicate of scans in which the column has this name."""
+        template = self.query.where.tests.get(column)
+        return template.format(*map(literal_of, self.constants), column=name) if template else ""
+
+    def opaque(self) -> str:
+        """The part of the condition that is not evaluated."""
+        where = self.query.where
+        pairs = ([self.constants[place] for place in places] for places in where.constant)
+        is_true = all(each[0] == (each[1] if each[1:] else True) for each in pairs)
+        return where.opaque or ("" if is_true else "(false)")
+
+    def listed_keys(self) -> list[Key] | None:
+        """The keys in a condition such as `id in (1, 2) and v > 5`; None if it does not list them."""
+        listed, constants = self.query.where.listed, self.constants
+        if not all(map(listed.__contains__, self.table.key)):
+            return None
+        return [*dict.fromkeys(product(*([constants[place] for place in listed[name]] for name in self.table.key)))]
+
+    def value_of(self, term: Term, column: str) -> Value:
+        """The value that the statement writes to a column; None if it is no constant."""
+        if type(term) is int:
+            return self.constants[term]
+        return self.table.defaults.get(column) if term is DEFAULT else None
+
+    def assigned(self) -> Row:
+        """The cells that an update writes, with None for those that are no constants."""
+        return {name: self.value_of(term, name) for name, term in self.query.assigned.items()}
+
+    def inserted(self) -> Iterator[Row]:
+        """The rows of an insert, with None for the cells that neither it nor its result shows. Raises HistoryError."""
+        table, returned = self.table, self.rows or []
+        names, by_key = self.query.named or table.columns, {table.key_of(row): row for row in returned}
+        for place, terms in enumerate(self.query.inserted):
+            if len(terms) > len(names):
+                raise HistoryError(f"this insert has {len(terms)} values for {len(names)} columns")
+            row = {name: table.defaults.get(name) for name in table.columns}
+            row |= {name: self.value_of(term, name) for name, term in zip(names, terms, strict=False)}
+            if returned:
+                key = table.key_of(row)
+                shown = by_key.get(key, {}) if key and None not in by_key else returned[place % len(returned)]
+                row |= {name: value for name, value in shown.items() if row[name] is None}
+            yield row
+
+
+def holds(test: str, value: Value) -> bool | None:
+    """Whether a value passes the test of its column; None if that is not known, or if the value is not."""
+    predicate = predicate_of(test)
+    return None if predicate is None or (test and value is None) else meets(predicate.of_value, value)
+
+
+@lru_cache(4096)
+def predicate_of(text: str) -> Predicate | None:
+    return parse(text)
+
+
+def all_of(*tests: str) -> str:
+    return " and ".join(filter(None, tests))

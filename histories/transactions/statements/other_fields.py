@@ -1,0 +1,120 @@
+"""Accounts for the fields without a meaning. Each may be a time, an outcome, or a part of its statement."""
+
+from collections import Counter
+from collections.abc import Sequence
+from itertools import groupby
+from typing import Any, Final
+
+from splitbrain.errors import HistoryError
+
+from ...formats.field_names import CIRCUMSTANCES, HARMLESS, MACHINES, QUALIFIERS, stem, suggested
+from ...formats.inference.draft import Draft
+from ...formats.notations.times import is_recent, is_time, zone_of
+from ...formats.vocabulary import UNITS, known_meaning
+from ...reading import Doubt, field_option, word
+from .log import Log
+from .remarks import FEW, tells_of_trouble
+from .statement import BEGIN, COMMIT, STEPS, Statement
+
+_TIMES: Final = frozenset(("time", "call", "return", "duration"))
+_REMARKS: Final = _TIMES | {"f", "client", "node", "id", "index", "remark"}
+
+_MEANS_MORE: Final = Doubt(
+    "a part of the statement or of its answer",
+    "name it in --fields as outcome, error, rows, output, table, low, high or where",
+)
+_MEANS_TIMES: Final = Doubt(
+    "when statements ran", "name the fields in --fields as call, return or duration", only_adds=True
+)
+
+
+def account_for_others(log: Log, draft: Draft, statements: Sequence[Statement]) -> list[str]:
+    """Ask about the fields that could change the verdict. Returns a warning about the other unknown ones.
+
+    Fields with texts get the meaning `remark`, because these may report a failure. Raises HistoryError for a field
+    that is known to change what a statement means.
+    """
+    others = draft.free(log.names)
+    if others and not draft.having("client", "txn"):
+        advice = f"say --fields client=FIELD or txn=FIELD, or none={'+'.join(others)} if there is one session"
+        raise HistoryError(f"no field says whose a statement is: {advice}", log.path)
+    if statements[0].call is None:
+        _doubt_times(log, draft, others)
+    passed_over = []
+    for field in others:
+        values = log.values(field)
+        if (stem(field) in QUALIFIERS or "expected" in suggested(field)) and values:
+            advice = f"if it changes no result, say --fields none={field}"
+            raise HistoryError(f"statements with the field {field} cannot be judged: {advice}", log.path)
+        are_texts = str in map(type, values) and not is_time(values[0])
+        is_known = _is_harmless(field) or (are_texts and all(map(tells_of_trouble, values)))
+        if not is_known and _may_matter(field, statements):
+            draft.ask(f"what `{field}` is", {"no meaning": field_option("none", field)}, _MEANS_MORE)
+        elif not draft.having("txn") and _may_group(field, statements):
+            choices = {"no meaning": field_option("none", field), "the transaction": field_option("txn", field)}
+            draft.ask(f"what `{field}` is", choices)
+        elif are_texts:
+            draft.give("remark", field)
+        elif not is_known:
+            passed_over.append(field)
+    draft.fields["none"] = (*draft.having("none"), *draft.free(others))
+    return [f"these fields are not known, and were passed over: {', '.join(passed_over)}"] if passed_over else []
+
+
+def _doubt_times(log: Log, draft: Draft, fields: Sequence[str]) -> None:
+    """Ask if a log without times has a clock, and a second field that may be one or a duration.
+
+    A single clock orders nothing, since it may be read before a statement begins or after it has ended.
+    """
+    columns = {field: log.values(field) for field in fields if suggested(field).keys() <= _TIMES or _is_named(field)}
+    columns = {field: values for field, values in columns.items() if values and all(map(is_time, values[:100]))}
+    measured = [field for field, values in columns.items() if _is_named(field) or len({*values}) > 1]
+    if len(measured) > 1 and any(_is_named(field) or _is_clock(columns[field]) for field in measured):
+        subject = f"what {' and '.join(f'`{field}`' for field in measured)} are"
+        draft.ask(subject, {"no meaning": field_option("none", *measured)}, _MEANS_TIMES)
+
+
+def _is_named(field: str) -> bool:
+    return not _TIMES.isdisjoint(suggested(field))
+
+
+def _is_clock(values: Sequence[Any]) -> bool:
+    if zone_of(values[0]) is not None or any(is_recent(values[0], unit) for unit in UNITS):
+        return True
+    return all(isinstance(each, int | float) for each in values) and values == sorted(values)
+
+
+def _is_harmless(field: str) -> bool:
+    return stem(field) in HARMLESS | MACHINES | CIRCUMSTANCES or not _REMARKS.isdisjoint(suggested(field))
+
+
+def _cell(statement: Statement, field: str) -> Any:
+    return (statement.response or {}).get(field, statement.request.get(field))
+
+
+def _may_matter(field: str, statements: Sequence[Statement]) -> bool:
+    """Whether the values of an unknown field set some statements apart, as a bound, a count or an outcome does.
+
+    A field of `begin` alone says how the transaction runs. A field that has one value everywhere says nothing, and
+    one that is everywhere with many values is a measurement, unless these are lists, as rows are.
+    """
+    on_steps, on_commits = ({word(_cell(s, field)) for s in statements if s.kind in k} for k in (STEPS, (COMMIT,)))
+    if (
+        1 < len(on_commits) <= FEW
+        or "false" in on_commits
+        or (on_commits == {"true"} and known_meaning(stem(field)) == "fail")
+    ):
+        return True
+    if on_steps <= {"null"}:
+        return False
+    has_lists = len(on_steps) > 1 and any(each.lstrip('"').startswith("[") for each in on_steps)
+    return "null" in on_steps or 1 < len(on_steps) <= FEW or on_commits == {"null"} or has_lists
+
+
+def _may_group(field: str, statements: Sequence[Statement]) -> bool:
+    """Whether the field may be the id of a transaction: a session keeps each value for a while, and never returns."""
+    if _is_harmless(field) or any(each.kind in (BEGIN, COMMIT) for each in statements):
+        return False
+    cells = [(str(each.session), word(_cell(each, field))) for each in statements]
+    runs = Counter(cell for cell, _ in groupby(sorted(cells, key=lambda each: each[0])))
+    return len({session for session, _ in cells}) < len(runs) < len(cells) and max(runs.values()) == 1

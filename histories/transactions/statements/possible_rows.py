@@ -1,0 +1,133 @@
+"""The rows that a table may hold, by all writes in the log. They show which rows a statement has found.
+
+insert into t values (1, 10), (2, 20)
+update t set v = 0 where v > 15             1 row, which can only be that of the key 2
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cache, cached_property
+from itertools import chain
+
+from splitbrain.errors import HistoryError
+
+from ...operation import Value
+from .execution import Execution, holds
+from .query import INSERT, UPDATE
+from .statement import Statement
+from .table import Key, Row, Table
+
+_Writers = dict[Value, list[Statement]]
+"""The statements that wrote each value. None stands for a value that is not known, and may be any."""
+
+
+class PossibleRows:
+    """The writes to one table. They are collected only if somebody asks."""
+
+    def __init__(self, table: Table, executions: Sequence[Execution]) -> None:
+        self.table, self.executions = table, executions
+        self.results = cache(self._results)
+
+    def found_by(self, execution: Execution, count: int) -> list[Key] | None:
+        """The keys of the rows that a statement has found so many of; None if they could be others."""
+        listed = execution.listed_keys()
+        if listed is not None and len(listed) == count:
+            return listed
+        keys = self._matching(execution) if self.table.begins_empty else []
+        return keys if len(keys) == count else None
+
+    def with_keys(self, execution: Execution, rows: Sequence[Row]) -> list[tuple[Key, Row]]:
+        """The rows of a result, each with its key. Raises HistoryError if they lack keys, and could have several."""
+        found = [(key, row) for row in rows if (key := self.table.key_of(row)) is not None]
+        return found if len(found) == len(rows) else [*zip(self._keys_of(execution, rows), rows, strict=True)]
+
+    def keys_for(self, execution: Execution) -> Iterator[Key]:
+        """The keys that a condition may match, of all that were inserted."""
+        listed, inserted = execution.listed_keys(), self._writes[0]
+        tests = [*map(execution.test, self.table.key)]
+        if listed is not None:
+            return (key for key in listed if key in inserted)
+        return (key for key in inserted if False not in map(holds, tests, key))
+
+    def was_written(self, column: str, value: Value, by_other_than: Statement) -> bool:
+        """Whether another statement may have written the value to some row."""
+        writers = self._writes[2][column]
+        return any(each is not by_other_than for each in chain(writers.get(value, ()), writers.get(None, ())))
+
+    def _keys_of(self, execution: Execution, rows: Sequence[Row]) -> list[Key]:
+        listed, query = execution.listed_keys(), execution.query
+        if listed is not None and len(listed) == 1:
+            return listed * len(rows)
+        possible = self._matching(execution) if self.table.begins_empty else []
+        are_numbers = all(type(part) is int for key in possible for part in key)
+        if len(possible) == len(rows) and (len(rows) == 1 or ((query.order,) == self.table.key and are_numbers)):
+            return sorted(possible, reverse=query.descends)
+        fitting = [[key for key in possible if self._may_be(key, row)] for row in rows]
+        if any(len(each) != 1 for each in fitting):
+            raise HistoryError(f"the rows of this result cannot be told apart: select {self.table.key[0]} too")
+        return [key for [key] in fitting]
+
+    def _results(self, key: Key, column: str, test: str) -> set[bool | None]:
+        """The results that a test can have on a cell."""
+        return {holds(test, value) for value, _ in self._values(key, column)}
+
+    def _matching(self, execution: Execution) -> list[Key]:
+        """The keys whose rows may have met the condition. A write that began after the answer does not count."""
+        tests = {name: execution.test(name) for name in execution.query.where.tests if name not in self.table.key}
+
+        def is_earlier(writers: Sequence[Statement]) -> bool:
+            return any(_may_precede(each, execution.statement) for each in writers)
+
+        def may_pass(key: Key, column: str) -> bool:
+            cells = self._values(key, column)
+            return any(holds(tests[column], value) is not False and is_earlier(by) for value, by in cells)
+
+        keys = (key for key in self.keys_for(execution) if is_earlier(self._writes[0][key]))
+        return [key for key in keys if all(may_pass(key, column) for column in tests)]
+
+    def _may_be(self, key: Key, row: Row) -> bool:
+        cells = dict(zip(self.table.key, key, strict=True))
+        return all(
+            cells[name] == value if name in cells else any(each in (None, value) for each, _ in self._values(key, name))
+            for name, value in row.items()
+        )
+
+    def _values(self, key: Key, column: str) -> Iterator[tuple[Value, list[Statement]]]:
+        cells = self._writes[1]
+        return chain(cells[key, column].items(), cells[None, column].items())
+
+    @cached_property
+    def _writes(self) -> tuple[dict[Key, list[Statement]], dict[tuple[Key | None, str], _Writers], dict[str, _Writers]]:
+        """The inserts of each key; the writers of each cell, under the key None if it is any; those of each column."""
+        inserts: dict[Key, list[Statement]] = {}
+        cells: dict[tuple[Key | None, str], _Writers] = defaultdict(lambda: defaultdict(list))
+        columns: dict[str, _Writers] = defaultdict(lambda: defaultdict(list))
+        for each in self.executions:
+            for key, row, is_new in written_by(each) if each.statement.outcome != "fail" else ():
+                if is_new and key is not None:
+                    inserts.setdefault(key, []).append(each.statement)
+                for name, value in row.items():
+                    cells[key, name][value].append(each.statement)
+                    columns[name][value].append(each.statement)
+        return inserts, cells, columns
+
+
+def written_by(execution: Execution) -> Iterator[tuple[Key | None, Row, bool]]:
+    """The rows that a statement may write: the key if it is known, the cells, and whether the key is new."""
+    table = execution.table
+    if execution.query.verb == INSERT:
+        yield from ((table.key_of(row), row, True) for row in execution.inserted())
+    elif execution.query.verb == UPDATE:
+        cells, listed = execution.assigned(), execution.listed_keys()
+        if cells.keys().isdisjoint(table.key):
+            yield from ((key, cells, False) for key in listed) if listed else [(None, cells, False)]
+        else:
+            yield table.key_of(cells), dict.fromkeys(table.columns) | cells, True
+
+
+def _may_precede(write: Statement, other: Statement) -> bool:
+    if write is other:
+        return False
+    if write.session is not None and write.session == other.session:
+        return (write.call or 0, write.line) <= (other.call or 0, other.line)
+    return write.call is None or other.return_ is None or write.call <= other.return_

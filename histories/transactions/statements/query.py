@@ -1,0 +1,142 @@
+"""A parsed statement of SQL. It names each constant by its place, so statements of one shape share a query."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final, TypeAlias
+
+from msgspec import Struct
+
+from ...operation import Value
+from ..predicates import NULL
+
+SELECT: Final = "select"
+INSERT: Final = "insert"
+UPDATE: Final = "update"
+
+STAR: Final = "*"
+NULL_PLACE: Final = -1
+"""The place of null, which follows the constants of every statement."""
+
+
+class Formula(Struct, frozen=True):
+    """`v + 1`: a column, alone or with an operator and the place of a constant. In `1 - v`, the column `is_second`."""
+
+    column: str
+    operator: str = "+"
+    operand: int | None = None
+    is_second: bool = False
+
+    def line(self, constants: list[Value]) -> "Line | None":
+        """The formula with its constant; None if that is no number."""
+        operand: Any = 0 if self.operand is None else constants[self.operand]
+        if type(operand) not in (int, float):
+            return None
+        if self.operator == "-":
+            return Line(-1, operand) if self.is_second else Line(1, -operand)
+        return Line(operand, 0) if self.operator == "*" else Line(1, operand)
+
+
+class Line(Struct, frozen=True):
+    """The function `factor * old + term`."""
+
+    factor: int | float = 1
+    term: int | float = 0
+
+    def after(self, old: Any) -> Value:
+        """The new value; None if it cannot be computed. Fractions are rounded, as decimal numbers need it."""
+        if old == NULL or self == Line():
+            return old  # type: ignore[no-any-return]
+        if type(old) not in (int, float):
+            return None
+        new: float = round(self.factor * old + self.term, 9)
+        return int(new) if new % 1 == 0 else new
+
+    def before(self, new: Any) -> Value:
+        """The old value; None unless it is certain, which it is not with fractions."""
+        if new == NULL or self == Line():
+            return new  # type: ignore[no-any-return]
+        if {type(new), type(self.factor), type(self.term)} != {int} or not self.factor:
+            return None
+        old, rest = divmod(new - self.term, self.factor)
+        return None if rest else old
+
+
+class Opaque(Struct, frozen=True):
+    """An expression that is not evaluated, such as `now()`. It may depend on the row, as `v * v` does."""
+
+    text: str
+    reads_row: bool = False
+
+
+DEFAULT: Final = Opaque("default")
+
+Term: TypeAlias = int | Formula | Opaque
+"""What a statement writes to a column. A number is the place of a constant."""
+
+
+@dataclass(frozen=True, eq=False)
+class Where:
+    """A condition: all `tests` must hold, and the `opaque` rest too, which is not evaluated."""
+
+    tests: Mapping[str, str] = field(default_factory=dict)
+    """For each column, a predicate such as `{column} > {0} and {column} <> {1}`."""
+    listed: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+    """The constants of each column whose only test is `=` or `in`."""
+    compared: Mapping[int, str] = field(default_factory=dict)
+    """The column with which each constant is compared."""
+    opaque: str = ""
+    constant: tuple[tuple[int, ...], ...] = ()
+    """The constants of each part such as `true` or `1 = 1`."""
+
+    def places_of(self, key: tuple[str, ...]) -> list[int] | None:
+        """The places of the constants if the whole condition is `id = 1`, for each column of the key; else None."""
+        places = [self.listed.get(name, ()) for name in key]
+        is_so = self.tests.keys() == {*key} and all(len(each) == 1 for each in places)
+        return [each[0] for each in places] if is_so and not self.opaque and not self.constant else None
+
+
+@dataclass(frozen=True, eq=False)
+class Query:
+    """The shape of a statement that reads or changes the rows of one table."""
+
+    verb: str
+    table: str
+    where: Where = field(default_factory=Where)
+    assigned: Mapping[str, Term] = field(default_factory=dict)
+    named: tuple[str, ...] = ()
+    """The columns that an insert lists."""
+    inserted: tuple[tuple[Term, ...], ...] = ()
+    shown: tuple[str, ...] = ()
+    """The columns of the result, or `STAR` alone. The name of a constant, as in `select 1`, is empty."""
+    labels: tuple[str, ...] = ()
+    """The names that the result gives to these columns."""
+    is_count: bool = False
+    order: str = ""
+    descends: bool = False
+    limit: int | None = None
+    offset: int | None = None
+    negated: tuple[int, ...] = ()
+    """The constants that have a minus before them."""
+
+    @property
+    def names(self) -> list[str]:
+        """All columns that the statement names."""
+        sources = (term.column for term in self.assigned.values() if isinstance(term, Formula))
+        found = (*self.named, *self.shown, *self.where.tests, *self.assigned, *sources)
+        return [name for name in dict.fromkeys(found) if name not in ("", STAR)]
+
+
+@dataclass(frozen=True)
+class Definition:
+    """What `create table` says."""
+
+    table: str
+    columns: tuple[str, ...]
+    key: tuple[str, ...]
+    """The primary key, or else the first unique one. It is empty if there is neither."""
+    defaults: Mapping[str, Value]
+    """The value of each column that an insert leaves out, if it is a constant."""
+    generated: frozenset[str]
+    """The columns that the engine changes by itself."""
+    follows: frozenset[str]
+    """The tables whose deletes change this one, as with `on delete cascade`."""

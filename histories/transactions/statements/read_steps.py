@@ -1,0 +1,120 @@
+"""The steps by which a statement finds some rows, and finds no others.
+
+    select * from t where v > 5        [[1, 10]]       scan "value > 5" [[1, 10]]
+    select id from t where v > 5       [[1]]           exists 1 "value > 5", scan "value > 5 and key <> 1" []
+
+Where each cell is a register, a predicate of the checker can only look at one of them. So the conditions on the key
+are evaluated here, and each other row that could match gets a scan of the one cell that must have excluded it.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from splitbrain.errors import HistoryError
+
+from ...operation import Value
+from ..columns import EXISTS, SCAN
+from ..predicates import Comparison, literal_of
+from .execution import Execution, all_of, holds, predicate_of
+from .possible_rows import PossibleRows
+from .statement import READ
+from .table import PRESENT, Key, Row, Table
+
+MOST: Final = 2_000_000
+"""How many rows the conditions on one table may look at together, if each cell is a register."""
+
+Found = Sequence[tuple[Key, Row]]
+"""The rows that a statement has found, each with the cells that the log shows."""
+
+
+class Reads:
+    """Makes the steps that read one table."""
+
+    def __init__(self, table: Table, possible: PossibleRows) -> None:
+        self.table, self.possible, self.covered = table, possible, 0
+
+    def steps(self, execution: Execution, found: Found, more: Mapping[str, str] = {}, opaque: str = "") -> list[Any]:
+        """The steps for exactly these rows. The condition may have `more` tests, and another `opaque` part."""
+        table, key = self.table, execution.only_key
+        if key is not None and not more and not opaque and (not found or (len(found) == 1 and found[0][0] == key)):
+            if found:
+                return self._of_row(execution, key, found[0][1], {})
+            return [(READ, table.register(key, self._column(execution)), None)]
+        names = dict.fromkeys((*execution.query.where.tests, *more))
+        tests = {name: all_of(execution.test(name), more.get(name, "")) for name in names if name not in table.key}
+        ignored = [f"({tests.pop(name)})" for name in [*tests] if name not in table.observed]
+        opaque = all_of(execution.opaque(), opaque, *ignored)
+        if table.is_plain and all(not table.kept[0] or row.keys() & table.observed for _, row in found):
+            rows = tuple((key[0], row.get(table.kept[0], PRESENT)) for key, row in found)
+            return [(SCAN, (None, None, all_of(execution.test(table.key[0], "key"), *tests.values(), opaque)), rows)]
+        if malformed := self._malformed(execution, found, tests):
+            return [malformed]
+        steps = [step for key, row in found for step in self._of_row(execution, key, row, tests)]
+        if opaque:
+            return [*steps, _unjudged(opaque)]
+        return [*steps, *self._of_others(execution, [key for key, _ in found], tests)]
+
+    def _column(self, execution: Execution) -> str:
+        """The column whose register shows whether a row is there. All would do, but its own explains best."""
+        kept, query = self.table.kept, execution.query
+        return kept[0] if len(kept) == 1 else next((n for n in (*query.assigned, *query.shown) if n in kept), kept[0])
+
+    def _of_row(self, execution: Execution, key: Key, row: Row, tests: Mapping[str, str]) -> list[Any]:
+        table = self.table
+        steps = [(READ, table.register(key, name), row[name]) for name in table.observed if name in row]
+        if tests:
+            steps += [_passed(table.register(key, name), test) for name, test in tests.items() if name not in row]
+        return steps or [(EXISTS, table.register(key, self._column(execution)), None)]
+
+    def _malformed(self, execution: Execution, found: Found, tests: Mapping[str, str]) -> Any:
+        """A scan in which the checker finds the row that is there twice, or that fails the condition; or None."""
+        table, seen = self.table, set[Key]()
+        all_tests = {**tests, **{name: execution.test(name) for name in table.key}}
+        for key, row in found:
+            cells = row | dict(zip(table.key, key, strict=True))
+            cell = table.register(key, table.kept[0]), row.get(table.kept[0], PRESENT)
+            if key in seen:
+                return SCAN, (None, None, ""), (cell, cell)
+            if any(holds(test, cells.get(name)) is False for name, test in all_tests.items()):
+                return SCAN, (None, None, f"value <> {literal_of(cell[1])}"), (cell,)
+            seen.add(key)
+        return None
+
+    def _of_others(self, execution: Execution, found: Sequence[Key], tests: Mapping[str, str]) -> Iterator[Any]:
+        """The steps which say that no other row met the condition."""
+        table, listed, known = self.table, execution.listed_keys(), {*found}
+        if listed is not None and known.issuperset(listed):
+            return
+        if table.is_plain:
+            others = (f"key <> {literal_of(key[0])}" for key in found)
+            yield SCAN, (None, None, all_of(execution.test(table.key[0], "key"), *tests.values(), *others)), ()
+            return
+        of_key = [*map(execution.test, table.key)]
+        for key in self.possible.keys_for(execution):
+            self.covered += 1
+            results = {} if key in known else {n: self.possible.results(key, n, test) for n, test in tests.items()}
+            if key in known or {False} in results.values():
+                continue
+            doubtful = [name for name in tests if results[name] != {True}]
+            if len(doubtful) > 1 or None in map(holds, of_key, key):
+                yield _unjudged(all_of(*(f"({execution.test(name, name)})" for name in execution.query.where.tests)))
+                return
+            column = doubtful[0] if doubtful else self._column(execution)
+            register: Any = table.register(key, column)
+            yield SCAN, (register, (*register, 0), tests[column] if doubtful else ""), ()
+        if self.covered > MOST:
+            raise HistoryError(f"the conditions up to here look at more than {MOST:,} rows: check a shorter log")
+
+
+def _passed(register: Value, test: str) -> Any:
+    """The step that finds a cell which passes a test. If that is `value = 5`, it reads 5."""
+    predicate = predicate_of(test)
+    match predicate and predicate.of_value:
+        case [Comparison(sign="=", constants=[value], modulus=0)]:
+            return READ, register, value
+    return EXISTS, register, test
+
+
+def _unjudged(condition: str) -> Any:
+    """A scan whose predicate the checker does not understand, so that the verdict cannot be valid."""
+    return SCAN, (None, None, condition), ()

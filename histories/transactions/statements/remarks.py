@@ -1,0 +1,64 @@
+"""Finds the texts that may report a failure in fields such as `msg` and `level`, which also have other texts."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Sequence
+from functools import lru_cache
+from typing import Final
+
+from ...formats.application.cells import failure_in
+from ...formats.error_texts import is_lost
+from ...formats.field_names import CIRCUMSTANCES, HARMLESS, stem, suggested
+from ...formats.notations.lines import Record
+from ...formats.vocabulary import REFUSED, is_blank, known_meaning, reach_of
+from .statement import BEGIN, COMMIT, Statement
+
+FEW: Final = 8
+"""A field with more different values than this measures or numbers something, and holds no outcomes or tables."""
+
+
+class Remarks:
+    """The texts of one field. One that also stands beside a sure success reports no failure, whatever its words."""
+
+    def __init__(self, field: str, statements: Sequence[Statement], has_succeeded: Callable[[Record], bool]) -> None:
+        self.field = field
+        answered = [(each.kind, each.response) for each in statements if each.response]
+        self.usual = {self._form(record) for kind, record in answered if kind == BEGIN or has_succeeded(record)}
+        forms: dict[str, Counter[str]] = defaultdict(Counter)
+        for kind, record in answered:
+            forms[kind][self._form(record)] += 1
+        everywhere, on_commits = sum(forms.values(), Counter()), forms[COMMIT]
+        if len(everywhere) == 1:
+            self.usual |= everywhere.keys()
+        elif self.usual - {""} or "" not in everywhere:  # the recorder has texts for successes, perhaps one per kind
+            most = (form for own in forms.values() for form, times in own.items() if 2 * times > own.total())
+            self.usual.update(form for form in most if not tells_of_trouble(form))
+        is_message = suggested(field).keys() <= {"remark"} or "remark" in suggested(field)
+        is_message = is_message and stem(field) not in HARMLESS | CIRCUMSTANCES
+        self.has_words = is_message and (len(self.usual) <= FEW or 1 < len(on_commits) <= FEW)
+        """Whether an unknown text may be a word for an outcome."""
+
+    def doubtful(self, record: Record) -> str | None:
+        """The text of a record, if it may report a failure."""
+        text = record.get(self.field)
+        if not isinstance(text, str) or is_blank(text) or (self._form(record) in self.usual and not reach_of(text)):
+            return None
+        return text if tells_of_trouble(text) or (self.has_words and known_meaning(text) != "ok") else None
+
+    def _form(self, record: Record) -> str:
+        return _without_numbers(text) if isinstance(text := record.get(self.field), str) else ""
+
+
+def tells_of_trouble(text: object) -> bool:
+    """Whether the value is a text with a known word for a failure."""
+    return isinstance(text, str) and _tells_of_trouble(text)
+
+
+@lru_cache(4096)
+def _tells_of_trouble(text: str) -> bool:
+    return bool(reach_of(text) or re.search(REFUSED, text) or failure_in(text) or is_lost(text))
+
+
+@lru_cache(4096)
+def _without_numbers(text: str) -> str:
+    return re.sub(r"\d+", "0", text)

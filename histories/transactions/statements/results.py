@@ -1,0 +1,171 @@
+"""Reads the result of a statement of SQL. A driver gives a list of rows, one row, or one value."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Any, Final
+
+from splitbrain.errors import HistoryError
+
+from ...formats.inference.draft import Draft
+from ...reading import Doubt
+from ..predicates import NULL
+from .column_types import as_number, ascends, loosely, one_type
+from .execution import Execution
+from .query import SELECT, STAR, Formula, Query
+from .questions import ROWS_REORDERED
+from .statement import Blame
+from .table import Row
+
+_CELLS: Final = frozenset((int, float, str, bool))
+
+
+def read_result(execution: Execution, draft: Draft) -> None:
+    """Set the rows of an execution, or its count if the result is one. Raises HistoryError."""
+    query, answer = execution.query, execution.answer
+    if execution.statement.outcome != "ok":
+        return
+    if query.verb == SELECT and not draft.having("output", "value", "rows"):
+        raise HistoryError("no field has the results of reads: name it with --fields output=FIELD")
+    if query.is_count:
+        answer.count = count_in(answer.result)
+        if answer.count is None:
+            raise HistoryError("the result of count(*) must be a number, such as [[2]]")
+    elif query.verb != SELECT and not answer.result:  # without `returning`, an empty list says nothing
+        execution.rows = [] if query.shown and answer.result is not None and not answer.count else None
+    elif not query.shown and (count := count_in(answer.result)) is not None:  # DuckDB counts in a row
+        answer.count = count
+    else:
+        execution.rows = rows = _rows(execution)
+        if answer.count and not rows:
+            raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
+        if query.limit is not None or query.offset is not None:
+            _require_all_rows(execution, len(rows))
+
+
+def unify_types(executions: Sequence[Execution]) -> None:
+    """Give the constants and the results of each column of one table one type."""
+    groups: dict[Query, list[Execution]] = defaultdict(list)
+    for each in executions:
+        groups[each.query].append(each)
+    columns = executions[0].table.columns
+    places = [(group, *each) for query, group in groups.items() for each in _columns_of_constants(query, columns)]
+    rows = [row for each in executions for row in each.rows or ()]
+    values = {name: [row[name] for row in rows if name in row] for name in columns}
+    for group, place, name in places:
+        values[name] += [each.constants[place] for each in group]
+    defaults = dict(executions[0].table.defaults)
+    for name in columns:
+        if typed := one_type([*values[name], defaults.get(name, NULL)]):
+            for row in (each for each in (*rows, defaults) if name in each):
+                row[name] = typed(row[name])
+            for group, place, _ in (each for each in places if each[2] == name):
+                for each in group:
+                    each.constants[place] = typed(each.constants[place])
+    executions[0].table.defaults = defaults
+
+
+def require_same_spelling(executions: Sequence[Execution], blame: Blame) -> None:
+    """Raises HistoryError for a value in a result that may be a written one, as the engine has stored it."""
+    if not executions[0].table.begins_empty:
+        return
+    found = {(n, v): e for e in executions[::-1] for r in e.rows or () for n, v in r.items() if type(v) in (str, float)}
+    if not found:
+        return
+    changes = (each for each in executions if each.query.verb != SELECT)
+    rows = (row for each in changes for row in (each.inserted() if each.query.inserted else [each.assigned()]))
+    written = {cell for row in rows for cell in row.items()}
+    alike = set() if written.issuperset(found) else {(name, loosely(value)) for name, value in written}
+    for (name, value), each in found.items():
+        if (name, value) not in written and (name, None) not in written and (name, loosely(value)) in alike:
+            blame.statement = each.statement
+            advice = "write the values of this column as the engine returns them"
+            raise HistoryError(f"{value!r} in the column {name} may be another spelling of a written value: {advice}")
+
+
+def doubt_order(execution: Execution, draft: Draft) -> None:
+    """Ask about rows in a wrong order. No isolation level speaks of it, so it cannot make a log invalid."""
+    query, rows = execution.query, execution.rows or ()
+    cells = [row[query.order] for row in rows if query.order in row]
+    if isinstance(execution.answer.result, dict) or ascends(cells[::-1] if query.descends else cells):
+        return
+    question, why = ROWS_REORDERED, f"the engine has sorted the rows of line {execution.statement.line} wrongly"
+    if question.given(draft) is False:
+        raise HistoryError(why)
+    if question.given(draft) is None:
+        choices = {question.yes: {("answers", question.name): "true"}}
+        draft.ask(question.subject, choices, Doubt(question.no, why, only_adds=True))
+
+
+def count_in(result: Any) -> int | None:
+    """The number in a result such as `[[1]]` or `[{"Count": 1}]`; None for any other result."""
+    while isinstance(result, list | tuple | dict) and len(result) == 1:
+        [result] = result.values() if isinstance(result, dict) else result
+    number = as_number(result) if isinstance(result, str) else result
+    return number if type(number) is int and number >= 0 else None
+
+
+def _rows(execution: Execution) -> list[Row]:
+    result, query, columns = execution.answer.result, execution.query, execution.table.columns
+    is_whole = query.shown in ((), (STAR,))
+    names, labels = (columns, columns) if is_whole else (query.shown, query.labels)
+    if result is None:
+        return []
+    if type(result) is list and "" not in names:
+        rows = [dict(zip(names, each, strict=True)) for each in result if _is_plain(each, len(names))]
+        if len(rows) == len(result):
+            return rows
+    if isinstance(result, dict):
+        is_row = len(names) == 1 == len(result) or any(str(name).lower() in (*labels, *columns) for name in result)
+        result = [result] if is_row or len(columns) != 2 else [*result.items()]
+    elif not isinstance(result, list | tuple):
+        may_be_other = type(result) is str or result in (0, 1)  # a printed row, or a count
+        result = [[]] if len(names) > 1 and may_be_other else [[result]]
+    elif result and not isinstance(result[0], list | tuple | dict):
+        result = [result] if len(names) > 1 else [[each] for each in result]
+    return [_row(each, names, labels, execution) for each in result]
+
+
+def _is_plain(found: Any, width: int) -> bool:
+    return type(found) is list and len(found) == width and _CELLS.issuperset(map(type, found))
+
+
+def _row(found: Any, names: Sequence[str], labels: Sequence[str], execution: Execution) -> Row:
+    columns = execution.table.columns
+    if isinstance(found, dict):
+        by_label = {str(label).lower(): cell for label, cell in found.items()}
+        if by_label.keys() >= {*labels}:
+            found = [by_label[label] for label in labels]
+        elif by_label.keys() <= {*columns} and by_label.keys() - {*execution.table.key}:
+            names, found = [*by_label], [*by_label.values()]
+        else:
+            found = [*found.values()]
+    if isinstance(found, list | tuple) and len(found) != len(names) and len(columns) == 2:
+        is_value = len(found) == 1 and execution.query.where.places_of(execution.table.key) is not None
+        names = columns[1:] if is_value else columns  # the recorder has left out the key, or has added it
+    if not isinstance(found, list | tuple) or len(found) != len(names):
+        advice = "for a word that stands for no rows, say --answers WORD=null"
+        raise HistoryError(f"the result must be a list of rows, each with {len(names)} of the columns; {advice}")
+    row = dict(zip(names, found, strict=True))
+    row.pop("", None)
+    if not _CELLS.issuperset(map(type, found)):
+        row = {name: NULL if cell is None else cell for name, cell in row.items()}
+        if not _CELLS.issuperset(map(type, row.values())):
+            raise HistoryError("a cell of this result is a list or an object: use numbers and texts")
+    return row
+
+
+def _require_all_rows(execution: Execution, rows: int) -> None:
+    """Raises HistoryError unless the `limit` and the `offset` have cut nothing off."""
+    query, constants, keys = execution.query, execution.constants, execution.listed_keys()
+    limit = None if query.limit is None else as_number(constants[query.limit])
+    is_below = not isinstance(limit, int) or limit < 0 or rows < limit or (keys is not None and len(keys) <= limit)
+    if not is_below or (query.offset is not None and as_number(constants[query.offset]) != 0):
+        raise HistoryError("this SQL is not read, because its limit may hide rows: record the range that it covered")
+
+
+def _columns_of_constants(query: Query, columns: Sequence[str]) -> list[tuple[int, str]]:
+    """The place of each constant that is written to a column or compared with one, and that column."""
+    terms = [*query.assigned.items()]
+    terms += (cell for row in query.inserted for cell in zip(query.named or columns, row, strict=False))
+    places = ((term.operand if isinstance(term, Formula) else term, name) for name, term in terms)
+    return [*query.where.compared.items(), *((place, name) for place, name in places if type(place) is int)]

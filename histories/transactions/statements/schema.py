@@ -1,0 +1,130 @@
+"""Finds the columns and the key of a table: in its `create table`, or else in the statements that use it."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
+
+from splitbrain.errors import HistoryError
+
+from ..predicates import VALUES
+from .column_types import as_number
+from .execution import Execution
+from .query import INSERT, STAR, Definition, Query
+from .statement import Blame
+from .table import Table
+
+KEYS: Final = ("id", "key", "k")
+"""The names that make a column the key of a table that the log does not create, the surest first."""
+
+_CREATE: Final = "begin the log with its `create table`"
+
+
+def table_of(definition: Definition | None, executions: Sequence[Execution], blame: Blame) -> Table:
+    """The table of these executions. Raises HistoryError if they do not fit it, or leave its columns open."""
+    first: dict[Query, Execution] = {}
+    for each in executions:
+        first.setdefault(each.query, each)
+    name = executions[0].query.table
+    if definition:
+        key = definition.key or _undeclared_key(definition.columns, executions)
+        table = Table(name, definition.columns, key, bool(definition.key), definition.defaults)
+    else:
+        columns = _Usage([*first], executions).columns()
+        table = Table(name, columns, _undeclared_key(columns[:1], executions) if len(columns) == 1 else columns[:1])
+    for query, each in first.items():
+        blame.statement = each.statement
+        if unknown := [column for column in query.names if column not in table.columns]:
+            why = "its `create table` lacks it" if definition else _CREATE
+            raise HistoryError(f"the place of the column {unknown[0]} in the table {name} is not known: {why}")
+    return table
+
+
+def _undeclared_key(columns: Sequence[str], executions: Sequence[Execution]) -> tuple[str, ...]:
+    """The first column that is never updated. If there is none, a single row needs no key."""
+    assigned = {name for each in executions for name in each.query.assigned}
+    if steady := [name for name in columns if name not in assigned]:
+        return (steady[0],)
+    return () if sum(len(each.query.inserted) for each in executions) == 1 else (columns[0],)
+
+
+class _Usage:
+    """The columns of a table by its statements. These name some, and have others by place, as `select *` does."""
+
+    def __init__(self, queries: Sequence[Query], executions: Sequence[Execution]) -> None:
+        self.queries, self.executions = queries, executions
+        starred = [row for each in executions if each.query.shown == (STAR,) for row in _listed(each.answer.result)]
+        names = [name for query in queries for name in (*query.names, query.order) if name]
+        labels = dict.fromkeys(name for row in starred if isinstance(row, dict) for name in row)
+        self.names = [*dict.fromkeys((*names, *(str(name).lower() for name in labels)))]
+        self.lists = [row for row in starred if not isinstance(row, dict)]
+        """The rows of `select *` whose cells have no names."""
+        self.widths = {len(row) for query in queries if not query.named for row in query.inserted}
+
+    def columns(self) -> tuple[str, ...]:
+        """The names in the order of the table, which has its key first. A name whose place is open is left out."""
+        key = self._key()
+        if key and not self.widths and not self.lists:
+            others = [name for name in self.names if name != key]
+            return key, *(others or ["2"] * any(query.shown == (STAR,) for query in self.queries))
+        width = max(self.widths, default=0) or max(len(self.names), *map(len, self.lists[:1]), 2 - bool(self.lists))
+        columns = {0: key} if key else {}
+        for name in self.names:
+            places = [] if name == key else self._places(name, [*range(bool(key), width)])
+            if len(places) == 1:
+                columns.setdefault(places[0], name)
+        names, free = [n for n in self.names if n not in columns.values()], {*range(width)} - columns.keys()
+        if len(names) == len(free) == 1:
+            columns[free.pop()] = names[0]
+        return tuple(columns.get(place, str(place + 1)) for place in range(width))
+
+    def _key(self) -> str | None:
+        """The name of the key, if it has a usual one, or if an insert lets the engine choose it, or lists it first."""
+        inserts = [query for query in self.queries if query.named]
+        chosen = [query.shown[0] for query in inserts if query.shown and query.shown[0] not in (STAR, *query.named)]
+        found = [*(name for name in KEYS if name in self.names), *chosen, *(query.named[0] for query in inserts)]
+        if not found and not self.widths and not self.lists:  # no values have places
+            assigned = {name for query in self.queries for name in query.assigned}
+            found = [name for query in self.queries for name in query.where.listed if name not in {*assigned, *VALUES}]
+            found += [query.shown[0] for query in self.queries if len(query.shown) > 1]
+        return next(iter(found), None)
+
+    def _places(self, name: str, places: list[int]) -> list[int]:
+        """The places that a column may have: those that share the most values with it."""
+        is_assigned = any(name in query.assigned for query in self.queries)
+        is_looked_up = any(name in query.where.listed for query in self.queries)
+        if places == [0, 1] and (name in VALUES or (is_assigned and not is_looked_up)):
+            return [1]
+        if len(places) <= 1:
+            return places
+        values: dict[str | int, set[Any]] = defaultdict(set)
+        for column, value in self._cells():
+            values[column].add(as_number(value) if isinstance(value, str | int | float) else None)
+        shared = {place: len(values[name] & values[place]) for place in places}
+        best = [place for place in places if shared[place] == max(shared.values())]
+        in_lists = (q.named.index(name) for q in self.queries if name in q.named and len(q.named) == places[-1] + 1)
+        return [place for place in in_lists if place in best][:1] or best
+
+    def _cells(self) -> Iterator[tuple[str | int, Any]]:
+        """All values, each with the name or the place of its column."""
+        for each in self.executions:
+            query = each.query
+            terms = [*query.assigned.items(), *((name, at) for at, name in query.where.compared.items())]
+            for row in query.inserted if query.verb == INSERT else ():
+                terms += zip(query.named or range(len(row)), row, strict=False)  # type: ignore[arg-type]
+            yield from ((column, each.constants[term]) for column, term in terms if type(term) is int)
+            for found in _listed(each.answer.result) if query.shown else ():
+                if isinstance(found, dict):
+                    yield from ((str(label).lower(), value) for label, value in found.items())
+                else:
+                    yield from enumerate(found) if query.shown == (STAR,) else zip(query.shown, found, strict=False)
+
+
+def _listed(result: Any) -> Sequence[Any]:
+    """The rows of a result that surely has rows. A single object may also map keys to values."""
+    if isinstance(result, dict):
+        return [result] if any(str(name).lower() in (*KEYS, *VALUES) for name in result) else ()
+    if not isinstance(result, list | tuple) or not result:
+        return ()
+    if isinstance(result[0], list | tuple | dict):
+        return [row for row in result if isinstance(row, list | tuple | dict)]
+    return [result] if len(result) > 1 else ()

@@ -1,0 +1,346 @@
+"""Makes a `Query` of the tree that sqlglot parses. A clause that is not listed here is refused."""
+
+import logging
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import accumulate, count
+from typing import Any, Final
+
+import sqlglot
+from sqlglot import exp
+from sqlglot.errors import SqlglotError
+
+from splitbrain.errors import HistoryError
+
+from ...operation import Value
+from ..columns import DELETE
+from ..predicates import LITERAL, NULL, constant_of, literal_of
+from .query import DEFAULT, INSERT, NULL_PLACE, SELECT, STAR, UPDATE, Definition, Formula, Opaque, Query, Term, Where
+from .sql import without_comments
+
+logging.getLogger("sqlglot").addHandler(logging.NullHandler())  # else it prints each statement that it cannot parse
+
+_DIALECTS: Final = ("sqlite", "postgres", "mysql")
+"""A log does not name its engine. The first dialect takes the quotes of all others, and reserves the fewest words."""
+
+_CLAUSES: Final[dict[type, set[str]]] = {
+    exp.Select: {"expressions", "from_", "where", "order", "limit", "offset", "locks", "hint"},
+    exp.Insert: {"this", "expression", "returning"},
+    exp.Update: {"this", "expressions", "where", "returning"},
+    exp.Delete: {"this", "where", "returning"},
+    exp.Table: {"this", "db", "catalog", "alias", "hints", "only", "indexed"},
+}
+_SIGNS: Final[dict[type, str]] = {
+    exp.EQ: "=",
+    exp.NullSafeEQ: "=",
+    exp.NEQ: "<>",
+    exp.LT: "<",
+    exp.LTE: "<=",
+    exp.GT: ">",
+    exp.GTE: ">=",
+}
+_MIRRORED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
+_OPERATORS: Final[dict[type, str]] = {exp.Add: "+", exp.Sub: "-", exp.Mul: "*"}
+
+_NEVER_NULL: Final = (
+    exp.NotNullColumnConstraint,
+    exp.PrimaryKeyColumnConstraint,
+    exp.AutoIncrementColumnConstraint,
+    exp.GeneratedAsIdentityColumnConstraint,
+)
+
+_USUAL_SCHEMAS: Final = ("public", "main", "dbo")
+_CATALOG: Final = r"(?:information_schema|performance_schema|pg_catalog|mysql|sys)\..*|(?:pg|sqlite)_\w+|dual"
+_HARMLESS: Final = (
+    r"(?:pg|txid|sqlite|current|last|tidb)_\w+|\w*(?:version|timestamp|sleep)|now|connection_id|database|schema|user"
+    r"|(?:total_)?changes|row_count|found_rows|(?:next|curr|last|set)val|set_config|(?:get|release)_lock|to_reg\w+"
+)
+"""The functions of engines that change no row, besides those that sqlglot knows."""
+
+_Test = tuple[exp.Expression, str, Sequence[int]]
+"""A column or its remainder, a sign, and the places of constants."""
+
+
+def query_of(shape: str) -> Query | None:
+    """The query of a shape; None if it uses no table of the user. Raises HistoryError if it is not understood."""
+    places = count()
+    text = re.sub(r"\?", lambda _: f" :p{next(places)} ", shape.replace("%%", "%"))
+    tree = _tree(re.sub(r"(?i)^\s*do\b", "select", text), _DIALECTS)
+    if tree is None or type(tree) not in _CLAUSES:
+        raise _refusal("it is not one select, insert, update or delete")
+    for call in tree.find_all(exp.Anonymous):
+        if not re.fullmatch(_HARMLESS, call.name.lower()) and not call.find_ancestor(exp.Where, exp.Values, exp.Update):
+            advice = "if it does not, leave the statement out with --f STATEMENT=none"
+            raise HistoryError(f"the function {call.name} may read or change rows: {advice}")
+    if isinstance(tree, exp.Select) and all(re.fullmatch(_CATALOG, _name(t)) for t in tree.find_all(exp.Table)):
+        return None
+    return _query(tree)
+
+
+def definition_of(text: str) -> Definition | None:
+    """The table that a statement creates; None if it creates none, or if its columns cannot be read."""
+    text = without_comments(text)
+    if not re.match(r"(?i)\s*create\s[\w\s]*?\btable\b[^(]*\(", text):
+        return None
+    depths = accumulate((each == "(") - (each == ")") for each in re.sub(LITERAL, lambda m: " " * len(m[0]), text))
+    end = next((place for place, depth in enumerate(depths) if not depth and text[place] == ")"), len(text))
+    has_index = re.search(r"(?i),\s*(?:key|index)\b[\s\w`]*\(\s*[a-z`]", text)  # else `key` is the name of a column
+    tree = _tree(text[: end + 1], _DIALECTS[::-1] if has_index else _DIALECTS)  # each engine has options of its own
+    return _definition(tree.this) if tree and isinstance(tree.this, exp.Schema) else None
+
+
+def emptied_by(text: str) -> list[str] | None:
+    """The tables that a `drop` or a `truncate` names; None if it may empty all."""
+    tree = _tree(text, _DIALECTS)
+    if tree is None or re.search(r"(?i)\b(?:database|schema|cascade)\b", text):
+        return None
+    return [*map(_name, tree.find_all(exp.Table))]
+
+
+def _tree(text: str, dialects: Sequence[str]) -> Any:
+    """The tree of the one statement in a text; None if no dialect has it."""
+    for dialect in dialects:
+        with suppress(SqlglotError, RecursionError):
+            trees = [*filter(None, sqlglot.parse(text, read=dialect))]
+            if len(trees) == 1 and not isinstance(trees[0], exp.Command):
+                return trees[0]
+    return None
+
+
+def _refusal(why: str) -> HistoryError:
+    return HistoryError(f"this SQL is not read, because {why}: record it as a read, write, delete or scan")
+
+
+def _query(tree: Any) -> Query:
+    table, *others = [*tree.find_all(exp.Table)] or [None]
+    if table is None or others or any(each is not tree for each in tree.find_all(exp.Select)):
+        raise _refusal("it has a join or a subquery")
+    for node in (tree, table):
+        if unknown := [name for name, part in node.args.items() if part and name not in _CLAUSES[type(node)]]:
+            raise _refusal(f"of its `{unknown[0].rstrip('_')}`")
+    if any(lock.args.get("wait") is False for lock in tree.args.get("locks") or ()):
+        raise _refusal("it skips locked rows")
+    signs = [each for each in tree.find_all(exp.Neg) if isinstance(each.this, exp.Placeholder)]
+    negated = tuple(_needed_place(each.replace(each.this)) for each in signs)
+    returning = tree if isinstance(tree, exp.Select) else tree.args.get("returning")
+    parts: dict[str, Any] = {"table": _name(table), "negated": negated, "where": _where(tree.args.get("where"))}
+    parts |= _result(returning.expressions if returning else [])
+    if isinstance(tree, exp.Select):
+        return Query(SELECT, **parts, **_order_and_limit(tree))
+    if isinstance(tree, exp.Update):
+        return Query(UPDATE, **parts, assigned=_assigned(tree.expressions))
+    if isinstance(tree, exp.Delete):
+        return Query(DELETE, **parts)
+    if not isinstance(tree.expression, exp.Values):
+        raise _refusal("it has no `values`")
+    named = tuple(each.name.lower() for each in tree.this.expressions)
+    rows = tuple(tuple(_term(cell, in_row=False) for cell in row.expressions) for row in tree.expression.expressions)
+    return Query(INSERT, **parts, named=named, inserted=rows)
+
+
+def _name(table: exp.Table) -> str:
+    schema = table.db.lower()
+    return table.name.lower() if schema in ("", *_USUAL_SCHEMAS) else f"{schema}.{table.name.lower()}"
+
+
+def _column(node: Any) -> str | None:
+    node = node.unnest()
+    return node.name.lower() if isinstance(node, exp.Column) else None
+
+
+def _place(node: Any) -> int | None:
+    """The place of a constant. A cast, as ORMs add it, only repeats the type of the column."""
+    while isinstance(node, exp.Paren | exp.Cast):
+        node = node.this
+    return int(node.name[1:]) if isinstance(node, exp.Placeholder) and node.name[1:].isdecimal() else None
+
+
+def _needed_place(node: Any) -> int:
+    if (place := _place(node)) is None:
+        raise _refusal("its limit is no number")
+    return place
+
+
+def _text(node: Any) -> str:
+    """An expression as messages show it."""
+    return str(re.sub(r":p\d+", "?", node.sql().lower()))
+
+
+def _result(items: Sequence[Any]) -> dict[str, Any]:
+    """The parts of a query that describe its result."""
+    nodes = [each.unalias() for each in items]
+    if len(nodes) == 1 and isinstance(nodes[0], exp.Count):
+        counted = nodes[0].this
+        if isinstance(counted, exp.Star) or _place(counted) is not None:
+            return {"is_count": True}
+    shown = [STAR if each.is_star else "" if _place(each) is not None else _column(each) for each in nodes]
+    if None in shown or (STAR in shown and len(shown) > 1) or any(any(n.args.values()) for n in _stars(nodes)):
+        raise _refusal("its result has more than columns")
+    return {"shown": tuple(shown), "labels": tuple(each.alias_or_name.lower() for each in items)}
+
+
+def _stars(nodes: Sequence[Any]) -> Iterator[exp.Star]:
+    return (star for node in nodes for star in node.find_all(exp.Star))
+
+
+def _order_and_limit(tree: Any) -> dict[str, Any]:
+    parts: dict[str, Any] = {}
+    if order := tree.args.get("order"):
+        first, meant = order.expressions[0], {each.alias.lower(): _column(each.unalias()) for each in tree.expressions}
+        name = _column(first.this)
+        parts |= {"order": (name and meant.get(name, name)) or "", "descends": bool(first.args.get("desc"))}
+    for name in ("limit", "offset"):
+        if clause := tree.args.get(name):
+            parts[name] = _needed_place(clause.args.get("expression") or clause.args.get("count"))
+    return parts
+
+
+def _assigned(assignments: Sequence[Any]) -> dict[str, Term]:
+    if not all(isinstance(each, exp.EQ) and _column(each.this) for each in assignments):
+        raise _refusal("it assigns several columns at once")
+    terms = {each.this.name.lower(): _term(each.expression, in_row=True) for each in assignments}
+    if any(isinstance(term, Formula) and term.column in terms.keys() - {name} for name, term in terms.items()):
+        raise _refusal("engines differ on whether an assignment sees an earlier one")
+    return terms
+
+
+def _term(node: Any, *, in_row: bool) -> Term:
+    node = node.unnest()
+    if (place := _place(node)) is not None:
+        return place
+    if isinstance(node.this if isinstance(node, exp.Cast) else node, exp.Null):
+        return NULL_PLACE
+    if node.sql().lower() == "default":
+        return DEFAULT
+    if in_row and (column := _column(node)):
+        return Formula(column)
+    if in_row and (operator := _OPERATORS.get(type(node))):
+        for one, other in ((node.left, node.right), (node.right, node.left)):
+            if (column := _column(one)) and (place := _place(other)) is not None:
+                return Formula(column, operator, place, is_second=one is node.right)
+    return Opaque(_text(node), reads_row=node.find(exp.Column) is not None)
+
+
+def _where(clause: Any) -> Where:
+    by_column: dict[str, list[_Test]] = defaultdict(list)
+    opaque, constant = [], []
+    for part in _joined(clause.this, exp.And) if clause else ():
+        if places := _constants_of(part):
+            constant.append(places)
+        elif (tests := _tests(part)) and (column := _column_of(tests[0][0])):
+            by_column[column] += tests
+        else:
+            opaque.append(f"({_text(part)})")
+    plain = [(name, *test[1:]) for name, own in by_column.items() for test in own if _column(test[0])]
+    return Where(
+        {name: " and ".join(map(_template, own)) for name, own in by_column.items()},
+        {name: tuple(places) for name, sign, places in plain if sign == "=" and len(by_column[name]) == 1},
+        {place: name for name, _, places in plain for place in places if place != NULL_PLACE},
+        " and ".join(opaque),
+        tuple(constant),
+    )
+
+
+def _joined(node: Any, connector: type[exp.Connector]) -> Iterator[Any]:
+    """The operands of a chain of `and` or of `or`."""
+    waiting = [node]
+    while waiting:
+        node = waiting.pop().unnest()
+        if isinstance(node, connector):
+            waiting += (node.right, node.left)
+        else:
+            yield node
+
+
+def _column_of(subject: Any) -> str | None:
+    """The column of `v` or of `v % 3`."""
+    is_remainder = isinstance(subject, exp.Mod) and _place(subject.right) is not None
+    return _column(subject.left if is_remainder else subject)
+
+
+def _constants_of(node: Any) -> tuple[int, ...]:
+    """The places in `true` or `1 = 1`; none for any other condition."""
+    operands = [node.left, node.right] if isinstance(node, exp.EQ) else [node]
+    places = [place for each in operands if (place := _place(each)) is not None]
+    return tuple(places) if len(places) == len(operands) else ()
+
+
+def _tests(node: Any) -> list[_Test]:
+    """The comparisons of one column with constants that mean the same as a condition; none if there are no such."""
+    if isinstance(node, exp.Not) or node.args.get("negate"):
+        match _tests(node.this.unnest()) if isinstance(node, exp.Not) else _plain_tests(node):
+            case [(subject, "=", places)] if not node.find(exp.NullSafeEQ):
+                return [(subject, "<>", [place]) for place in places]
+        return []
+    if isinstance(node, exp.Or):
+        alternatives = [_tests(each) for each in _joined(node, exp.Or)]
+        equal = [own[0] for own in alternatives if len(own) == 1 and own[0][1] == "=" and NULL_PLACE not in own[0][2]]
+        is_list = len(equal) == len(alternatives) and len({subject for subject, _, _ in equal}) == 1
+        return [(equal[0][0], "=", [place for _, _, places in equal for place in places])] if is_list else []
+    return _plain_tests(node)
+
+
+def _plain_tests(node: Any) -> list[_Test]:
+    if isinstance(node, exp.Is) and isinstance(node.expression, exp.Null):
+        return [(node.this.unnest(), "=", [NULL_PLACE])] if _column(node.this) else []
+    if isinstance(node, exp.In) and node.expressions:
+        found = [(node.this, "=", node.expressions)]
+    elif isinstance(node, exp.Between) and not node.args.get("symmetric"):
+        found = [(node.this, ">=", [node.args["low"]]), (node.this, "<=", [node.args["high"]])]
+    elif sign := _SIGNS.get(type(node)):
+        is_mirrored = _place(node.left) is not None
+        found = [
+            (node.right, _MIRRORED.get(sign, sign), [node.left]) if is_mirrored else (node.left, sign, [node.right])
+        ]
+    else:
+        return []
+    tests: list[Any] = [(subject.unnest(), sign, [*map(_place, operands)]) for subject, sign, operands in found]
+    return [] if any(None in places for _, _, places in tests) else tests
+
+
+def _template(test: _Test) -> str:
+    subject, sign, places = test
+    constants = [literal_of(NULL) if place == NULL_PLACE else f"{{{place}}}" for place in places]
+    name = f"{{column}} % {{{_place(subject.right)}}}" if isinstance(subject, exp.Mod) else "{column}"
+    return f"{name} {sign} {constants[0]}" if len(constants) == 1 else f"{name} in ({', '.join(constants)})"
+
+
+def _definition(schema: Any) -> Definition:
+    columns = {
+        each.name.lower(): each for each in schema.expressions if isinstance(each, exp.ColumnDef | exp.Identifier)
+    }
+    keys = [
+        *schema.find_all(exp.PrimaryKey, exp.PrimaryKeyColumnConstraint),
+        *schema.find_all(exp.UniqueColumnConstraint),
+    ]
+    defaults = {name: value for name, column in columns.items() if (value := _default(column)) is not None}
+    changing = (exp.ComputedColumnConstraint, exp.OnUpdateColumnConstraint)
+    cascades = (each for each in schema.find_all(exp.Reference) if re.search(r"(?i)\b(?:cascade|set)\b", each.sql()))
+    return Definition(
+        _name(schema.this),
+        tuple(columns),
+        _columns_of_key(keys[0]) if keys else (),
+        defaults,
+        frozenset(name for name, column in columns.items() if column.find(*changing)),
+        frozenset(_name(table) for each in cascades for table in each.find_all(exp.Table)),
+    )
+
+
+def _columns_of_key(key: Any) -> tuple[str, ...]:
+    if column := key.find_ancestor(exp.ColumnDef):
+        return (column.name.lower(),)
+    parts = key.expressions or (key.this.expressions if key.this else ())
+    return tuple(name.name.lower() for each in parts if (name := each.find(exp.Identifier)))
+
+
+def _default(column: Any) -> Value:
+    """The value of a column that an insert leaves out; None if the engine chooses it."""
+    if given := column.find(exp.DefaultColumnConstraint):
+        text = given.this.unnest().sql()
+        return NULL if text == "NULL" else constant_of(text) if re.fullmatch(LITERAL, text, re.IGNORECASE) else None
+    is_chosen = column.find(*_NEVER_NULL) or any(
+        "serial" in each.sql().lower() for each in column.find_all(exp.DataType)
+    )
+    return None if is_chosen else NULL

@@ -1,0 +1,68 @@
+"""The statements that prepare the tables of a test, or clean up after it."""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from itertools import count
+
+from splitbrain.errors import HistoryError
+
+from ..columns import DELETE
+from .execution import Execution
+from .query import INSERT, SELECT, Definition
+from .sql_parser import definition_of, emptied_by
+from .statement import BEGIN, ENDS, RESET, ROLLBACK, SETTING, Blame, Statement
+
+
+def without_setup(statements: Sequence[Statement], executions: Sequence[Execution], blame: Blame) -> list[Execution]:
+    """The executions of the test itself. Raises HistoryError if a table is dropped or emptied between them."""
+    place = dict(zip(map(id, statements), count()))
+    by_table: dict[str, list[Execution]] = defaultdict(list)
+    for each in executions:
+        by_table[each.query.table].append(each)
+    for own in by_table.values():
+        while own and _clears(own[0]) and _precedes_test(own, statements[place[id(own[0].statement)] :]):
+            own.pop(0).statement.kind = SETTING
+        if own and _clears(own[-1]) and own[-1].answer.count is None and not own[-1].answer.result:
+            own.pop().statement.kind = SETTING
+    spans = {name: (place[id(own[0].statement)], place[id(own[-1].statement)]) for name, own in by_table.items() if own}
+    for at, blame.statement in ((at, each) for at, each in enumerate(statements) if each.kind == RESET):
+        names = emptied_by(blame.statement.text)
+        if any(first < at < last for name, (first, last) in spans.items() if names is None or name in names):
+            raise HistoryError("this statement removes all rows: give each test a file of its own")
+    return [each for each in executions if each.statement.kind != SETTING]
+
+
+def definitions_in(
+    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: Blame
+) -> dict[str, Definition]:
+    """The last definition of each table before its use. Raises HistoryError if a delete may change a second table."""
+    definitions, used = {}, set()
+    firsts = {id(own[0].statement): name for name, own in by_table.items()}
+    for each in statements:
+        if id(each) in firsts:
+            used.add(firsts[id(each)])
+        elif each.kind in (SETTING, RESET) and (found := definition_of(each.text)) and found.table not in used:
+            definitions[found.table] = found
+    for name, definition in definitions.items():
+        for parent in sorted(definition.follows) if name in by_table else ():
+            key = definitions[parent].key if parent in definitions else ()
+            for change in by_table.get(parent, ()):
+                if change.query.verb == DELETE or not change.query.assigned.keys().isdisjoint(key):
+                    blame.statement = change.statement
+                    raise HistoryError(f"this statement may also change {name}: declare its reference without cascade")
+    return definitions
+
+
+def _clears(execution: Execution) -> bool:
+    """Whether it is a `delete from t` without a condition and without `returning`."""
+    query = execution.query
+    is_whole = not (query.where.tests or execution.opaque() or query.shown)
+    return query.verb == DELETE and is_whole and execution.statement.outcome == "ok"
+
+
+def _precedes_test(own: Sequence[Execution], statements: Sequence[Statement]) -> bool:
+    """Whether the first of these statements is not rolled back, and the table's next use is to clear or fill it."""
+    session = statements[0].session
+    end = next((each.kind for each in statements if each.session == session and each.kind in (BEGIN, *ENDS)), None)
+    following = next((each for each in own[1:] if each.query.verb != SELECT or each.answer.result), None)
+    return end != ROLLBACK and following is not None and (following.query.verb == INSERT or _clears(following))
