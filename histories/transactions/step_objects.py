@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
-from ..formats.field_names import named, stem
+from ..formats.field_names import named, stem, suggested
 from .columns import APPEND, DELETE, READS, WRITES
 from .step_lists import QUERIES, STEPS
 
@@ -61,11 +61,12 @@ def json_records(data: bytes) -> Iterator[_Record]:
 
 
 def _lines(data: bytes) -> Iterator[_Record]:
-    """The same, with an empty record for each blank line, so that lines keep their numbers."""
+    """The same, with an empty record for each blank line or fence of Markdown, so that lines keep their numbers."""
     if data.lstrip()[:1] == b"[":
         found = msgspec.json.decode(data)
     else:
-        found = (msgspec.json.decode(line) if line.strip() else {} for line in data.splitlines())
+        lines = (b"" if line.startswith(b"```") else line.strip() for line in data.splitlines())
+        found = (msgspec.json.decode(line) if line else {} for line in lines)
     for record in found:
         if not isinstance(record, dict):
             raise msgspec.DecodeError("no record")
@@ -92,7 +93,8 @@ def _holds_steps(record: _Record, name: str, value: Any) -> bool:
         return _pairs(value) is not None
     if isinstance(value, dict) or _steps(value) is None:
         return False
-    return isinstance(value[0], dict) or (record.get("type") not in EVENTS and "txn" not in record.values())
+    is_found = "txn" in record.values() and not suggested(name).keys().isdisjoint(("value", "input", "output"))
+    return isinstance(value[0], dict) or (record.get("type") not in EVENTS and not is_found)
 
 
 def _steps(given: Any) -> list[Sequence[Any]] | None:
@@ -106,15 +108,19 @@ def _steps(given: Any) -> list[Sequence[Any]] | None:
 def _step(given: Any) -> Sequence[Any]:
     """The object or the list as a step. Nothing if it has any other field, such as the times of an operation."""
     if isinstance(given, list):
-        is_step = 2 <= len(given) <= 4 and isinstance(given[0], str) and given[0].lower() in STEPS
-        return [given[0].lower(), *given[1:]] if is_step else ()
+        return [_name(given[0]), *given[1:]] if 2 <= len(given) <= 4 and _name(given[0]) in STEPS else ()
     if not isinstance(given, dict) or len(given) != sum(not given.keys().isdisjoint(each) for each in NAMES.values()):
         return ()
     found = [next((given[name] for name in names if name in given), None) for names in NAMES.values()]
-    f = str(found[0]).lower()
+    f = _name(found[0])
     if STEPS.get(f) not in READS | WRITES | {APPEND, DELETE} or found[1] is None:
         return ()
     return [f, *found[1:]] if found[3] is not None else [f, *found[1:3]]
+
+
+def _name(f: Any) -> str:
+    name = f.lower() if isinstance(f, str) else ""
+    return {"get": "r", "put": "w", "set": "w"}.get(name, name)
 
 
 def _of_sets(record: _Record, fields: set[str]) -> list[Sequence[Any]] | None:

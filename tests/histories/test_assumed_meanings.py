@@ -107,7 +107,8 @@ def skew(form: Callable[[str, str], dict[str, Any]], *more: dict[str, Any]) -> s
 @pytest.mark.parametrize(
     "text",
     [
-        skew(lambda a, b: {"ops": [["r", a, None], ["w", b, 1]]}),
+        "```json\n" + skew(lambda a, b: {"ops": [["r", a, None], ["w", b, 1]]}) + "```\n",
+        skew(lambda a, b: {"op": "txn", "ops": [["get", a, None], ["put", b, 1]]}),
         skew(
             lambda a, b: {"steps": [["R", a, None], ["W", b, 1]], "status": "ok"}, {"steps": None, "status": "aborted"}
         ),

@@ -50,7 +50,7 @@ DOUBTFUL = (
 def checked(folder: Path, *ends: dict[str, Any], answers: str = "", good: Any = ()) -> Any:
     """The verdict on a put of `a`, and then on these operations, which are gets unless they say otherwise."""
     rows = [{"op": "put", "value": "a", **dict(good)}, {"value": "a", **dict(good)}, *ends]
-    records = ({"client": n, "op": "get", **row, "start": 10 * n + 1, "end": 10 * n + 5} for n, row in enumerate(rows))
+    records = ({"client": n, "op": "get", "start": 10 * n + 1, "end": 10 * n + 5, **row} for n, row in enumerate(rows))
     (path := folder / "history.jsonl").write_text("\n".join(map(json.dumps, records)))
     return splitbrain.check(splitbrain.load(path, answers=answers))
 
@@ -77,6 +77,7 @@ def test_the_error_of_a_read_after_a_write(error: Any, grade: str, tmp_path: Pat
         ({"status": "error", "zorb": "HTTP Error 404"}, "unknown"),
         ({"status": "error", "msg": "timeout"}, "valid"),
         ({"ok": False, "error": None}, "unknown"),
+        ({"error": "NoSuchKey", "end": None}, "invalid"),
     ],
     ids=str,
 )

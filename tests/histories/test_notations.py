@@ -33,6 +33,7 @@ def test_notations_that_are_easily_misread() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_many_verdicts() -> None:
     results = Counter(
         each.result for each in judged(written(f"many.{number}", number % 4 == 0) for number in range(4000))

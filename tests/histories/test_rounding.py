@@ -58,6 +58,16 @@ def test_a_duration_of_zero(reader: int, start: int, grade: str, tmp_path: Path)
     assert checked([*puts, operation(reader, "get", "a", start, 0)], tmp_path).grade == grade
 
 
+def test_ends_that_are_cut_beside_exact_starts(tmp_path: Path) -> None:
+    times = [("put", "a", "009100", "010"), ("put", "b", "019100", "020"), ("get", "a", "020300", "022")]
+    written = [
+        {"client": n, "op": f, "value": value, "start": f"10:00:00.{start}", "end": f"10:00:00.{end}"}
+        for n, (f, value, start, end) in enumerate(times)
+    ]
+    assert checked(written, tmp_path).grade == "unknown"
+    assert checked(written, tmp_path, fields="rounded=end").grade == "valid"
+
+
 def test_few_times_may_be_exact(tmp_path: Path) -> None:
     written = [operation(0, "put", "a", 10, 2), operation(0, "put", "b", 20, 2), operation(1, "get", "a", 23, 2)]
     assert "whether the times are rounded" in checked(written, tmp_path).reason
@@ -76,7 +86,7 @@ def test_few_times_may_be_exact(tmp_path: Path) -> None:
         ([1000, 2000], 1, 1, 1),
         (["2026-01-05T10:00:00.010", "2026-01-05T10:00:01"], 1, 1, MS),
         (["2026-01-05T10:00:00.011000"], 1, MS, MS),
-        (["1.5ms", "2s"], 1, 1, MS // 10),
+        (["1.5 ms", "2s"], 1, 1, MS // 10),
         (["0:00:01.25"], 1, 1, 10 * MS),
     ],
 )

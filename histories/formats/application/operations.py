@@ -63,6 +63,7 @@ def _operations(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequenc
     """A list for each field of the operations, as `in_columns` takes them."""
     table, layout = cells.table, cells.layout
     outcomes, outputs = _results(cells)
+    last = max(filter(None, (*layout.invoked, *layout.completed)), default=0) if None in layout.completed else 0
     ends = zip(layout.invoked, layout.completed, outcomes, strict=True)
     return {
         "process": clients,
@@ -72,7 +73,7 @@ def _operations(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequenc
         "output": outputs,
         "outcome": outcomes,
         "invoked": layout.invoked,
-        "completed": [call if end is None and outcome == "fail" else end for call, end, outcome in ends],
+        "completed": [{"fail": call, "ok": last}.get(outcome) if end is None else end for call, end, outcome in ends],
         "node": [None if node is None else text_of(node) for node in cells.asked("node")],
         "error": [None if each in (None, "OK", "ok") or is_blank(each) else text_of(each) for each in cells.errors()],
         "line": picked(table.lines, layout.asked),
@@ -125,6 +126,8 @@ def _results(cells: Cells) -> tuple[list[str], list[Any]]:
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     """How each operation ended. The outputs are set that follow from an outcome, such as null from `absent`."""
     found = cells.meant_endings()
+    # A recorder may note the end only if nothing was raised. "Not found" is an answer all the same.
+    missing = {row for row, each in enumerate(found) if each == "absent" and cells.kinds[row] in ("read", "get")}
     for row, tag in enumerate(cells.unchanged_tags()) if "unchanged" in found else ():
         if found[row] == "unchanged":  # the tag joins the output later
             found[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READING else "ok", None
@@ -134,7 +137,7 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     for row, is_unknown in cells.marked("unknown"):
         found[row] = "info" if is_unknown else found[row]
     for row, (outcome, end) in enumerate(zip(found, cells.layout.completed, strict=True)):
-        if end is None and (outcome != "fail" or cells.reading.invocations):
+        if end is None and (cells.reading.invocations or (outcome != "fail" and row not in missing)):
             found[row] = "info"
         elif outcome in ("absent", "false"):
             is_answer = outcome == "false" or cells.kinds[row] in CONDITIONAL

@@ -69,7 +69,8 @@ def rounding_of(reading: Reading, table: Table, fields: Sequence[str]) -> Roundi
         moved, rounded = "return" if "call" in used else "call", used
     else:
         moved = max(steps, key=steps.__getitem__)
-        rounded = [moved] if steps[moved] >= _OTHER_CLOCK * max(min(steps.values()), 1) else []
+        factor = 10 if is_real and moved == "return" else _OTHER_CLOCK  # an end that is cut off comes too early
+        rounded = [moved] if steps[moved] >= factor * max(min(steps.values()), 1) else []
     slack = sum(steps[meaning] for meaning in rounded) - 1  # equal times are concurrent anyway
     names = tuple(reading.fields[meaning][0] for meaning in rounded if steps[meaning])
     return Rounding(names, moved, slack, is_instant or is_crowded) if slack > 0 else None

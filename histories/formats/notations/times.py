@@ -26,7 +26,7 @@ _EITHER: Final = re.compile(r"\d\d?/\d\d?/(?:\d\d){1,2}\b.*")
 ROUNDED: Final = re.compile(r"[0-9][.,][0-9]{1,5}E\+(?:0[6-9]|[1-9][0-9])")
 """What spreadsheets write for a large number in a narrow column."""
 
-_SPAN: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
+_SPAN: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)? ?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
 _LONG: Final = {"h": 3600 * SECOND, "m": 60 * SECOND, "μs": 1000, "µs": 1000, **UNITS}
 _NUMBER: Final = re.compile(r"-?\d{1,19}(?:\.\d+)?")
 
@@ -118,7 +118,9 @@ def span(duration: Any, unit: int) -> int:
     text = re.sub(r"^(\d+):(\d\d):(\d\d(?:\.\d+)?)$", r"\1h\2m\3s", text) if ":" in text else text
     if not (parts := _SPAN.fullmatch(text)):
         return nanoseconds(duration, unit)
-    return sum(round(Decimal(number) * _LONG[name]) for number, name in re.findall(r"([\d.]+)(\D+)", parts[1].lower()))
+    return sum(
+        round(Decimal(number) * _LONG[name]) for number, name in re.findall(r"([\d.]+) ?(\D+)", parts[1].lower())
+    )
 
 
 def resolution(times: Collection[Any], unit: int, zeros: int = 1) -> int:
@@ -144,7 +146,7 @@ def _last_digit(time: Any, unit: int) -> int:
         return unit
     if parts := _DATE.fullmatch(time.strip().upper()):
         return SECOND // 10 ** len(parts[5] or "") if parts[4] else 60 * SECOND
-    *_, (fraction, name) = re.findall(r"\d(?:\.(\d+))?([^\d.]+)", time.strip().lower()) or [("", "ns")]
+    *_, (fraction, name) = re.findall(r"\d(?:\.(\d+))? ?([^\d.]+)", time.strip().lower()) or [("", "ns")]
     return max(_LONG.get(name, 1) // 10 ** len(fraction), 1)
 
 

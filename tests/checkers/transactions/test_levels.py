@@ -15,6 +15,7 @@ def test_levels_are_judged_as_every_order_says(kind: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_many_more_histories(kind: str) -> None:
     found = compare(1, 20_000 if kind in ("lists", "registers") else 1_000, kind)
