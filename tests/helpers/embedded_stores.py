@@ -1,6 +1,7 @@
 """The adapter of traced_programs/embedded_store.py."""
 
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 from splitbrain import Database, Tolerance, Unknown, external
@@ -34,7 +35,11 @@ class EmbeddedStore(Database):
     ports = (7100,)
 
     def commands(self, site):
-        return [[sys.executable, str(PROGRAM), site.address, site.options["library"], site.options["mode"]]]
+        return [[sys.executable, "-S", str(PROGRAM), site.address, site.options["library"], site.options["mode"]]]
+
+    def environment(self, site):
+        """Python starts much sooner without the module `site`."""
+        return {"PYTHONPATH": str(Path(find_spec(MODULES[site.options["library"]]).origin).parents[1])}
 
     def connect(self, site):
         return Client(site)

@@ -30,6 +30,8 @@ class TracedDisk:
         self.leaves_holes = False
         """Whether a power failure may leave zeros in place of appended data."""
         self._mounts = 0
+        self._turn = self._seed("turn")
+        """Counts the power failures that had something to lose, from a seeded number."""
         self._is_mounted = False
         self._failing = (0.0, 0.0)
 
@@ -69,7 +71,10 @@ class TracedDisk:
             self._simulation.mapped.update(self._mapped_files())
         changes = self._tracer.unsynced(self._number)
         removed = self._simulation.workspace / REMOVED
-        losses = cut_power(self.directory, removed, changes, family, self._draw, holes=self.leaves_holes)
+        losses = cut_power(
+            self.directory, removed, changes, family, self._draw, turn=self._turn, holes=self.leaves_holes
+        )
+        self._turn += bool(changes)
         return [f"{path} ({loss})" if loss else path for path, loss in losses.items()]
 
     def _mapped_files(self) -> list[str]:

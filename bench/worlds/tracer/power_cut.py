@@ -28,8 +28,8 @@ from splitbrain.systems.storage import Disk, NodeStorage
 from .changes import Change, DirectorySync, Overwrite, Relink, UnwrittenPage
 from .sectors import SECTOR, Piece, pieces_of, some_of
 
-NO_DATA: Final = 1 / 3
-"""The share of power failures that keep no unsynced data at all."""
+NO_DATA: Final = 4
+"""One in so many power failures keeps no unsynced data at all."""
 HOLES: Final = 1 / 2
 """The share of power failures in which sizes overtake data, where they may."""
 
@@ -48,6 +48,7 @@ def cut_power(
     family: Family,
     draw: Callable[..., float],
     *,
+    turn: int = 0,
     holes: bool = False,
 ) -> dict[str, str]:
     """Lose some of these changes. Returns the paths below `directory` that have lost a write, or have another file,
@@ -55,6 +56,7 @@ def cut_power(
 
     `removed` has each file that has lost a name, under the number of that change. No program may use the directory.
     `family` and `draw` are those of `after_kill`. With `holes`, `power` may leave zeros in place of appended data.
+    Power failures with successive values of `turn` lose changes in different ways, so that a few of them try all.
     """
     changes = _below_root(changes, directory.stat().st_ino)
     seen = Tree()
@@ -71,7 +73,7 @@ def cut_power(
     written = {each.number: _undo(each, files[each.file]) for each in overwrites[::-1] if _can_edit(files, each.file)}
 
     if family == "power":
-        kept = _surviving_sectors(durable, changes, written, Random(draw()), holes)
+        kept = _surviving_sectors(durable, changes, written, Random(draw()), turn, holes)
     else:
         log = _log_of(after_kill(_replay(durable, changes, written), family, draw))
         kept = _Survivors(log.tree, log.writes, {write.file: "" for write in {*written.values()} - {*log.writes}})
@@ -87,11 +89,11 @@ def cut_power(
 
 
 def _surviving_sectors(
-    durable: Tree, changes: Sequence[Change], written: dict[int, Write], random: Random, holes: bool
+    durable: Tree, changes: Sequence[Change], written: dict[int, Write], random: Random, turn: int, holes: bool
 ) -> _Survivors:
     """A journal keeps the changes of names in their order. Data does not go through it, and so is drawn apart."""
     names = _replay(durable, changes, {})
-    names.crash(random.choice((0, names.unsynced, random.randint(0, names.unsynced))))
+    names.crash((0, names.unsynced, random.randint(0, names.unsynced))[turn % 3])
 
     holes = holes and random.random() < HOLES
     sizes: dict[int, int] = {}
@@ -100,7 +102,7 @@ def _surviving_sectors(
         if isinstance(change, Overwrite) and change.number in written:
             sizes.setdefault(change.file, change.size_before)
             pieces[change.file] += pieces_of(change, written[change.number], holes=holes)
-    kept = [] if random.random() < NO_DATA else some_of([(sizes[file], pieces[file]) for file in pieces], random)
+    kept = [] if turn % NO_DATA == 0 else some_of([(sizes[file], pieces[file]) for file in pieces], random)
 
     kept_of = {file: [*own] for file, own in groupby(kept, lambda piece: piece.write.file)}
     losses = {file: _loss(own, kept_of.get(file, [])) for file, own in pieces.items() if own != kept_of.get(file, [])}

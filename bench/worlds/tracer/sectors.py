@@ -60,16 +60,15 @@ def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Ite
 def some_of(files: Sequence[tuple[int, Sequence[Piece]]], random: Random) -> list[Piece]:
     """The pieces that survive, given the durable size and the pieces of each file.
 
-    If possible, these are neither all nor none, because recovery has the least to do then.
+    These are some but not all, because recovery has the most to do then. If that is not possible, they are none.
     """
     total = sum(len(pieces) for _, pieces in files)
-    kept: list[Piece] = []
     for _ in range(DRAWS):
         grain = random.choice(GRAINS)
         kept = [piece for size, pieces in files for piece in _possible(size, pieces, _chosen(pieces, grain, random))]
         if 0 < len(kept) < total:
-            break
-    return kept
+            return kept
+    return []
 
 
 def _chosen(pieces: Sequence[Piece], grain: int, random: Random) -> list[bool]:

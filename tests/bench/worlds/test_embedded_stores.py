@@ -14,7 +14,7 @@ from splitbrain.support.units import MILLISECOND
 pytestmark = [needs_tracer, pytest.mark.slow]
 
 FAILURES = int(os.environ.get("SPLITBRAIN_TEST_POWER_FAILURES", "6"))
-APART = 250 * MILLISECOND
+APART = 200 * MILLISECOND
 
 
 @pytest.fixture(params=MODULES)
@@ -25,8 +25,10 @@ def library(request: pytest.FixtureRequest) -> str:
 
 
 def with_power_failures(library: str, mode: str, moments: list[Trigger]) -> RunResult:
-    schedule = [Fault(family="power", on="n1", at=at, delay="30ms", lasts="40ms") for at in moments]
-    given = {"rate": 40, "clients": 2, "timeout": "100ms", "time": (len(moments) + 2) * APART, "trials": False}
+    schedule = [
+        Fault(unit=unit, family="power", on="n1", at=at, delay="30ms", lasts="40ms") for unit, at in enumerate(moments)
+    ]
+    given = {"rate": 40, "clients": 2, "timeout": "100ms", "time": (len(moments) + 5) * APART, "trials": False}
     options = {"library": library, "mode": mode}
     return run("embedded_stores:system", world="simulated", seed=1, schedule=schedule, options=options, **given)
 
@@ -34,7 +36,12 @@ def with_power_failures(library: str, mode: str, moments: list[Trigger]) -> RunR
 def test_a_library_that_syncs_survives(library: str) -> None:
     """The disk stalls after some sync, so that each step of a commit is hit."""
     random = Random(library)
-    moments = [Trigger(moment="sync_done", n=random.randint(1, 5), after=(1 + n) * APART) for n in range(FAILURES)]
+    moments = [
+        Trigger(
+            moment="sync_done", n=random.randint(1, 5), after=(1 + unit) * APART, follows=unit - 1 if unit else None
+        )
+        for unit in range(FAILURES)
+    ]
     result = with_power_failures(library, "synced", moments)
     assert result.grade == "valid", result.record.sentence
     assert sum(effect.count for effect in result.record.effects) == FAILURES

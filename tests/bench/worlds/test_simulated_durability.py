@@ -126,7 +126,7 @@ def test_a_warning_names_the_files_that_a_power_failure_cannot_test(variant: str
 @pytest.mark.parametrize(("world", "says"), [("simulated", "unsynced changes of n1/"), ("local", "only killed")])
 def test_torn_writes_of_a_database_happen_or_are_said_not_to(world: str, says: str) -> None:
     torn = Fault(family="disk.torn", on="n1", at="500ms", lasts="100ms")
-    swarm = Test("variants:plain", world=world, seed=1, time="1s", rate=50, beyond_tolerance=True, trials=False)
+    swarm = Test("variants:plain", world=world, seed=1, time="1s", rate=50, beyond_tolerance=True)
     [effect] = run(swarm, recording=Recording((replace(torn, unit=0),), "")).record.effects
     assert says in effect.detail + effect.downgraded
 

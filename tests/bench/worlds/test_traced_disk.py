@@ -77,10 +77,10 @@ class Machine:
             time = None if until(done) else done.next
         return b"".join(each.output for each in self.slices).decode()
 
-    def cut(self, draw: Callable[..., float] = nothing_kept, family: Family = "kill", *, holes: bool = False) -> Files:
+    def cut(self, draw: Callable[..., float] = nothing_kept, family: Family = "kill", turn: int = 2) -> Files:
         self.tracer.kill(0)
         changes = self.tracer.unsynced(0)
-        self.lost = cut_power(self.folder, self.folder.parent / REMOVED, changes, family, draw, holes=holes)
+        self.lost = cut_power(self.folder, self.folder.parent / REMOVED, changes, family, draw, turn=turn)
         return files_in(self.folder)
 
 
@@ -279,6 +279,15 @@ def test_a_slice_ends_where_a_kill_matters(moment: object, written: bytes, durab
     assert machine.run(until=lambda done: done.moment == moment) == "early"
     assert files_in(machine.folder)["d/b"] == written
     assert machine.cut()["d/b"] == durable
+
+
+def test_a_few_power_failures_in_turn_keep_a_rename_without_its_data_and_lose_it(start: Start) -> None:
+    found = set()
+    for turn in range(3):
+        machine = start("-c", PRELUDE + "os.write(opened(os.O_CREAT, 'x'), b'newer'); os.rename('x', 'd/b')")
+        machine.run()
+        found.add(machine.cut(family="power", turn=turn)["d/b"])
+    assert found == {b"older", b""}
 
 
 def test_msync_covers_only_its_pages(start: Start) -> None:
