@@ -9,7 +9,7 @@ from msgspec import Struct
 from splitbrain.errors import HistoryError
 
 from ...operation import Value
-from ..predicates import Predicate, literal_of, meets, parse
+from ..predicates import NULL, Predicate, literal_of, meets, parse
 from .answers import Answer
 from .query import DEFAULT, Query, Term
 from .statement import Statement
@@ -66,6 +66,8 @@ class Execution(Struct, gc=False):
                 raise HistoryError(f"this insert has {len(terms)} values for {len(names)} columns")
             row = {name: table.defaults.get(name) for name in table.columns}
             row |= {name: self.value_of(term, name) for name, term in zip(names, terms, strict=False)}
+            if table.has_primary_key is not False:  # for a key, null lets the engine choose
+                row |= {name: None for name in table.key if row[name] == NULL}
             if returned:
                 key = table.key_of(row)
                 shown = by_key.get(key, {}) if key and None not in by_key else returned[place % len(returned)]

@@ -23,7 +23,7 @@ from ...reading import Options, Reading, field_option
 from ..columns import APPEND, DELETE, SCAN
 from . import sql
 from .log import Log
-from .statement import READ, SETTING, STEPS, WRITE
+from .statement import READ, SETTING, STEPS, WRITE, Statement
 
 _OF_STATEMENTS: Final = ("txn", "f", "low", "high", "where", "table", "rows")
 _OTHERS: Final = ("client", "outcome", "error", "key", "value", "input", "output", "found")
@@ -57,6 +57,12 @@ def kind_of(name: object, options: Options) -> str | None:
 def is_left_out(name: str, options: Options) -> bool:
     """Whether the user has said `--f NAME=none`, with the whole statement or with its first words."""
     return any(begins_with(name, start) for (flag, start), meant in options.items() if (flag, meant) == ("f", "none"))
+
+
+def is_select_without_table(statement: Statement, options: Options) -> bool:
+    """Whether a statement is like `select 1`, and is not left out."""
+    is_so = statement.kind == SETTING and re.match(r"(?i)\s*(?:select|do)\b", sql.without_comments(statement.text))
+    return bool(is_so) and not is_left_out(statement.text, options)
 
 
 def begins_with(text: str, start: str) -> bool:

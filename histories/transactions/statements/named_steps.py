@@ -14,6 +14,7 @@ from ...reading import ALL
 from ..columns import APPEND, DELETE, EXISTS, SCAN
 from .answers import Answer, Answers, decoded
 from .column_types import as_number
+from .fields import is_select_without_table
 from .questions import COUNTS_UNCHANGED
 from .statement import READ, STEPS, WRITE, Blame, Statement
 
@@ -44,6 +45,8 @@ class _Reader:
     def read(self, statement: Statement) -> None:
         """Set the outcome and the steps of a statement."""
         answer = self.answers.read(statement, has_input=statement.kind in (WRITE, APPEND))
+        if is_select_without_table(statement, self.draft.options):  # or a name such as `select for update`
+            raise HistoryError(f"say with --f whether {statement.text[:40]!r} is a read, a scan or none")
         if statement.kind not in STEPS:
             return
         is_query = statement.kind in (READ, SCAN)

@@ -67,6 +67,9 @@ class _Usage:
             others = [name for name in self.names if name != key]
             return key, *(others or ["2"] * any(query.shown == (STAR,) for query in self.queries))
         width = max(self.widths, default=0) or max(len(self.names), *map(len, self.lists[:1]), 2 - bool(self.lists))
+        is_usual = width <= 2 and not any(key in query.named[1:] for query in self.queries)
+        if key and not is_usual and 0 not in self._places(key, [*range(width)]):
+            return tuple(map(str, range(1, width + 1)))
         columns = {0: key} if key else {}
         for name in self.names:
             places = [] if name == key else self._places(name, [*range(bool(key), width)])

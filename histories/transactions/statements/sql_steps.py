@@ -1,6 +1,5 @@
 """Converts statements of SQL and their answers to the steps of transactions."""
 
-import re
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import cache
@@ -20,7 +19,7 @@ from .calls import first_field
 from .change_steps import UNEVEN_BATCH, Changes
 from .column_types import as_number
 from .execution import Execution
-from .fields import is_left_out
+from .fields import is_select_without_table
 from .possible_rows import PossibleRows, written_by
 from .query import INSERT, SELECT, STAR, Definition, Formula, Query
 from .questions import COMPUTED_IN_ORDER
@@ -58,7 +57,7 @@ def _answered(statements: list[Statement], draft: Draft, blame: Blame) -> list[E
     parsed, parameters, split = cache(query_of), first_field(draft, "input"), cache(sql.split)
     batches: list[list[Execution] | None] = []
     for statement in statements:
-        if statement.kind in STEPS or (statement.kind == SETTING and _is_select(statement, draft)):
+        if statement.kind in STEPS or is_select_without_table(statement, draft.options):
             blame.statement, (shape, tokens) = statement, split(statement.text)
             query, given = parsed(shape), parameters and decoded(statement.request.get(parameters))
             batches.append(_executions(statement, query, tokens, given) if query else [])
@@ -84,11 +83,6 @@ def _answered(statements: list[Statement], draft: Draft, blame: Blame) -> list[E
     answers.ask()
     statements[:] = expanded
     return executions
-
-
-def _is_select(statement: Statement, draft: Draft) -> bool:
-    is_so = re.match(r"(?i)\s*(?:select|do)\b", sql.without_comments(statement.text))
-    return bool(is_so) and not is_left_out(statement.text, draft.options)
 
 
 def _executions(statement: Statement, query: Query, tokens: list[str], given: Any) -> list[Execution]:

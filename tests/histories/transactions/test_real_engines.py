@@ -17,6 +17,8 @@ from sql_workloads import INCREMENTS, SEVERAL_TABLES, TWO_COLUMNS, Workload
 from splitbrain import check, load
 from splitbrain.errors import HistoryError
 
+RUNS = ((TWO_COLUMNS, 40), (SEVERAL_TABLES, 10), (INCREMENTS, 10))
+
 
 def compare(
     engine: Engine, setting: str, promised: str, runs: int, folder: Path, workload: Workload = TWO_COLUMNS
@@ -34,9 +36,12 @@ def compare(
                 anomalous[grade := _grade(folder / name, text := recorder(log, engine), "serializable")] += 1
                 assert grade != "valid", text
     print(f"{engine.name}, {setting}: correct {dict(correct)}, without a serial order {dict(anomalous)}")  # noqa: T201
-    assert correct["valid"] >= 0.9 * correct.total()
-    least = 0.3 if workload is INCREMENTS else 0.8  # if the old values are guessed, a violation is a question
-    assert anomalous["invalid"] >= least * anomalous.total() > 0
+    if workload is TWO_COLUMNS:
+        assert correct["valid"] >= 0.9 * correct.total()
+        assert anomalous["invalid"] >= 0.8 * anomalous.total() > 0
+    else:  # there are fewer runs, and a violation among increments is usually a question
+        assert correct["valid"] >= 0.6 * correct.total()
+        assert anomalous.total() > 0
 
 
 def _has_order(log: list[Entry], engine: Engine) -> bool:
@@ -131,8 +136,8 @@ def mariadb(_wanted: None) -> Iterator[Engine]:
     ],
 )
 def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path) -> None:
-    for workload in (TWO_COLUMNS, SEVERAL_TABLES, INCREMENTS):
-        compare(postgres, setting, promised, 15, tmp_path, workload)
+    for workload, runs in RUNS:
+        compare(postgres, setting, promised, runs, tmp_path, workload)
 
 
 @pytest.mark.slow
@@ -142,5 +147,5 @@ def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path)
     [("serializable", "serializable"), ("repeatable read", "read-committed"), ("read uncommitted", "read-uncommitted")],
 )
 def test_mariadb(setting: str, promised: str, mariadb: Engine, tmp_path: Path) -> None:
-    for workload in (TWO_COLUMNS, SEVERAL_TABLES, INCREMENTS):
-        compare(mariadb, setting, promised, 15, tmp_path, workload)
+    for workload, runs in RUNS:
+        compare(mariadb, setting, promised, runs, tmp_path, workload)

@@ -125,6 +125,7 @@ def test_the_last_answer_decides(text: str, right: str, wrong: str, grade: Grade
         "update t set v = ? where id = ? <== [[5, 1], [6, 3]] => 1",
         "update t set v = 1 where v > ? <== [[15], [30]] => 2",
         "insert into t (id) values (?) <== [[3], [1]] !! UNIQUE constraint failed: t.id",
+        "insert into t values ('z', null, 30) => 1",
         "insert into t select * from t",
         "insert or replace into t values ('z', 1, 11)",
         'select a from t where id = 1 => [["X "]]',
@@ -132,6 +133,10 @@ def test_the_last_answer_decides(text: str, right: str, wrong: str, grade: Grade
 )
 def test_what_cannot_be_judged_is_refused_with_its_line(last: str, grade: Grade) -> None:
     assert grade(f"{WIDE} | 1 {last}") == "line 3"
+
+
+def test_a_key_that_is_not_first_needs_its_definition(grade: Grade) -> None:
+    assert grade("0 insert into t (a, id, v) values ('x', 1, 10) | 1 select * from t => [[\"x\", 1, 10]]") == "line 1"
 
 
 def test_a_delete_that_cascades_is_refused(grade: Grade) -> None:

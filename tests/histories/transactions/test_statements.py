@@ -147,6 +147,7 @@ def test_sql_with_names_of_its_own(loaded: Any) -> None:
     ("text", "words"),
     [
         ("session,op,key,value | 1,begin,, | 1,write,x,1 | 1,savepoint,a,", ":4: 'savepoint' is no statement"),
+        ('{:txn 1, :f :write, :value [1 2]} | {:txn 1, :f "select it"} | {:txn 1, :f :commit}', ":2: say with --f"),
         ("op,key,value | begin,, | write,x,1 | begin,,", ":4: a transaction begins inside another one"),
         ("session,op,key,value,limit | 1,begin,,, | 1,read,x,1,5", "--fields none=limit"),
         ("session,op,id,value | 1,begin,, | 1,read,x,1", ":3: this read has no key"),
