@@ -67,11 +67,17 @@ def _doubt_times(log: Log, draft: Draft, fields: Sequence[str]) -> None:
     A single clock orders nothing, since it may be read before a statement begins or after it has ended.
     """
     columns = {field: log.values(field) for field in fields if suggested(field).keys() <= _TIMES or _is_named(field)}
+    pairs = [field for field, values in columns.items() if values and all(map(_is_interval, values[:100]))]
     columns = {field: values for field, values in columns.items() if values and all(map(is_time, values[:100]))}
     measured = [field for field, values in columns.items() if _is_named(field) or len({*values}) > 1]
-    if len(measured) > 1 and any(_is_named(field) or _is_clock(columns[field]) for field in measured):
-        subject = f"what {' and '.join(f'`{field}`' for field in measured)} are"
-        draft.ask(subject, {"no meaning": field_option("none", *measured)}, _MEANS_TIMES)
+    has_clock = any(_is_named(field) or _is_clock(columns[field]) for field in measured)
+    if doubtful := pairs + (measured if has_clock and len(measured) > 1 else []):
+        subject = f"the meaning of {' and '.join(f'`{field}`' for field in doubtful)}"
+        draft.ask(subject, {"no meaning": field_option("none", *doubtful)}, _MEANS_TIMES)
+
+
+def _is_interval(value: Any) -> bool:
+    return isinstance(value, list) and len(value) == 2 and all(map(is_time, value))
 
 
 def _is_named(field: str) -> bool:

@@ -111,8 +111,8 @@ ROWS_REORDERED: Final = YesOrNo(
 )
 COMPUTED_IN_ORDER: Final = YesOrNo(
     "computed-in-order",
-    "from which value an update such as `v = v + 1` computed the new one",
-    yes="from that of the last write, as under row locks",
+    "which old value an update such as `v = v + 1` has found",
+    yes="that of the last write, as under row locks",
     no="that is not known",
     usual=True,
     only_excuses=True,

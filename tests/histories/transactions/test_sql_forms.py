@@ -196,6 +196,7 @@ def test_no_error_of_a_commit_is_dropped(answer: str, if_undone: str, if_done: s
         (lambda n: {"ts": 1767607200 + 60 * n, "took_ms": 2}, "invalid"),
         (lambda n: {"sent_at": f"2026-01-05 10:0{n}:00", "zork": f"2026-01-05 10:0{n}:01"}, "invalid"),
         (lambda n: {"ts": 1767607200 + 60 * n, "zork": 0.002 + n / 1000}, "asks"),
+        (lambda n: {"when": [10 * n, 10 * n + 3]}, "asks"),
         (lambda n: {"ts": 1767607200 + 60 * n}, "valid"),
     ],
 )
