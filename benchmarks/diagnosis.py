@@ -7,7 +7,6 @@ The name of each bug and the places of handlers are left out, because they would
 """
 
 import io
-import json
 import random
 import sys
 from contextlib import redirect_stdout
@@ -16,21 +15,25 @@ from tempfile import TemporaryDirectory
 from time import process_time
 
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.definition.catalogue import system
+from splitbrain.bench.definition.catalogue import SYSTEMS, system
 
-TABLE = Path(__file__).resolve().parents[1] / "tests" / "quality" / "found.json"
+sys.path.append(str(Path(__file__).parents[1] / "tests" / "helpers"))
+
+from seed_search import first, seeds_and_workloads
+
 BUGS = 20
 
 
 def main(directory: Path, seed: int) -> None:
     """Write the cases and their key, and print the processor time of each failing run, shrinking included."""
-    table = json.loads(TABLE.read_text(encoding="utf-8"))
+    planted = sorted(f"{name}/{bug}" for name in SYSTEMS for bug in system(name).bugs)
     (directory / "diagnosis").mkdir(parents=True, exist_ok=True)
     key = []
-    for number, drawn in enumerate(random.Random(seed).sample(sorted(table), BUGS), 1):
+    for number, drawn in enumerate(random.Random(seed).sample(planted, BUGS), 1):
         name, _, bug = drawn.partition("/")
+        test = first(seeds_and_workloads(name, bug, 1000), lambda result: result.found_by).test
         begun = process_time()
-        text = explained(name, bug, *table[drawn][:2])
+        text = explained(name, bug, test.workload, test.seed)
         sys.stdout.write(f"{number:02}  {process_time() - begun:4.1f} s  {len(text):6,} characters\n")
         (directory / "diagnosis" / f"{number:02}.txt").write_text(f"{system(name).summary}\n\n{text}", encoding="utf-8")
         key.append(f"{number:02} {drawn}: {system(name).bugs[bug].breaks}\n")

@@ -5,20 +5,23 @@
 Nothing in a story is written for it: it is what the report of that run says. (About a minute.)
 """
 
-import json
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from splitbrain import Test, run
+from splitbrain import run
 from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.shrinking.smallest import keep_smallest
 from splitbrain.reports.story.story import Story
 from splitbrain.reports.violation import violation_of
 
+sys.path.append(str(Path(__file__).parents[1] / "tests" / "helpers"))
+
+from seed_search import first, seeds_and_workloads
+
 ROOT = Path(__file__).resolve().parents[1]
 STORIES = ROOT / "benchmarks/stories.md"
-TABLE = ROOT / "tests" / "quality" / "found.json"
 
 INTRODUCTION = """# Ten bugs, and how they came about
 
@@ -41,21 +44,20 @@ CHOSEN = (
     "unique_ids/no-epoch",
     "cristian/any-answer",
 )
-"""Systems and their bugs. The table has a workload and a seed that find each."""
+"""Systems and their bugs."""
 
 
 def main() -> None:
     """Run the tests, and write the page."""
-    table = json.loads(TABLE.read_text(encoding="utf-8"))
     with tempfile.TemporaryDirectory() as runs:
-        stories = ["\n".join(story(name, table[name][0], table[name][1], Path(runs) / name)) for name in CHOSEN]
+        stories = ["\n".join(story(name, Path(runs) / name)) for name in CHOSEN]
     STORIES.write_text("\n".join((INTRODUCTION, *stories)), encoding="utf-8")
 
 
-def story(name: str, workload: str, seed: int, directory: Path) -> Iterator[str]:
+def story(name: str, directory: Path) -> Iterator[str]:
     """The story of one bug, in lines of Markdown."""
     tested, bug = system(name.partition("/")[0]), name.partition("/")[2]
-    test = Test(system=tested.name, bug=bug, workload=workload, seed=seed, servers=tested.servers)
+    test = first(seeds_and_workloads(tested.name, bug, 1000), lambda result: result.found_by).test
     result, _ = keep_smallest(run(test, directory, trials=False), directory, 60, lambda _: None)
     assert result is not None, name
     violation = violation_of(result.record, result.history, result.verdicts)

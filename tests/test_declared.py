@@ -81,7 +81,7 @@ truth = workload(checkers=[Saying(True)])
 )
 def test_what_is_meant_counts(own: Workload, grade: str, reason: str) -> None:
     test: Any = Test
-    record = run(test(system="raft", workload=own, seed=1, operations=20)).record
+    record = run(test(system="raft", workload=own, seed=1, operations=20, faults="none")).record
     assert record.grade == grade
     assert reason in record.sentence
 

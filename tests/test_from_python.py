@@ -12,6 +12,7 @@ import numpy as np
 import pandas as pd
 import pytest
 from markupsafe import escape
+from seed_search import first, seeds
 
 import splitbrain
 from splitbrain import Budget, History, HistoryError, Operation, Test, UsageError, Validity
@@ -43,7 +44,7 @@ def test_everything_is_seen_in_a_line() -> None:
     assert repr(INVALID) == "<History: 4 operations (4 ok)>"
     assert repr(History()) == "<History: 0 operations>"
     assert repr(splitbrain.check(INVALID)).startswith("<Verdict: invalid, 1 of 2 keys not linearizable; first: ")
-    result = splitbrain.run(Test(system="ping_pong", seed=1, operations=20))
+    result = splitbrain.run(Test(system="ping_pong", seed=1, operations=20, faults="none"))
     assert repr(result).startswith("<RunResult: ping_pong, seed 1: valid, ")
     assert len(repr(result)) < 200
     assert repr(result.record).startswith("<RunRecord: valid, ")
@@ -93,8 +94,8 @@ def test_records_that_a_test_collects(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_only_what_is_valid_is_true() -> None:
     assert not splitbrain.check(INVALID)
-    assert not splitbrain.run(Test(system="raft", bug="reads-locally", seed=3))
-    assert splitbrain.run(Test(system="ping_pong", seed=1, operations=20))
+    assert not splitbrain.run("ping_pong", bug="previous-ping", seed=1, operations=20, faults="none")
+    assert splitbrain.run(Test(system="ping_pong", seed=1, operations=20, faults="none"))
 
 
 def test_a_verdict_explains_itself() -> None:
@@ -113,7 +114,7 @@ def test_notebooks_show_words_and_a_picture() -> None:
     assert shown.count("<svg") == 1
     hostile = Operation(index=0, process=0, f="write", input="<script>alert(1)</script>", call=0, invoked=0)
     assert "<script" not in History((hostile,))._repr_html_()
-    result = splitbrain.run(Test(system="ping_pong", seed=1, operations=20))
+    result = splitbrain.run(Test(system="ping_pong", seed=1, operations=20, faults="none"))
     assert "splitbrain run ping_pong" in result._repr_html_()
 
 
@@ -168,7 +169,8 @@ def test_a_system_is_run_by_its_name(tmp_path: Path, monkeypatch: pytest.MonkeyP
 @pytest.mark.slow
 def test_a_failure_tells_its_story_without_a_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    result = splitbrain.run("primary_backup", bug="no-backup-ack", operations=30)
+    tests = seeds("primary_backup", bug="no-backup-ack", operations=30)
+    result = first(tests, lambda result: "linearizable" in result.found_by)
     text, shown = result.explain(), result._repr_html_()
     assert not [*tmp_path.iterdir()]
     kept = splitbrain.run(result.test, "kept")
@@ -278,7 +280,7 @@ def test_real_processes_run_in_a_notebook_too() -> None:
 
 def test_a_system_of_a_notebook_has_no_processes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("__main__.mine", catalogue.system("ping_pong"), raising=False)
-    assert splitbrain.run(Test(system="__main__:mine", seed=1, operations=5)).record.grade == "valid"
+    assert splitbrain.run(Test(system="__main__:mine", seed=1, operations=5, faults="none")).record.grade == "valid"
     with pytest.raises(
         UsageError, match="__main__:mine: servers that are processes import the system: put it in a mod"
     ):

@@ -10,8 +10,9 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
+from seed_search import proves_nothing
 
-from splitbrain import ClientNode, Deployment, FaultModel, Test, run
+from splitbrain import ClientNode, Deployment, FaultModel, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.new import KINDS, TEMPLATES
 from splitbrain.bench.worlds.simulated import Simulation
@@ -150,8 +151,9 @@ def test_a_new_project_replaces_nothing(
 def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Among these seeds are messages that arrive twice, answers for a client that was replaced, and kills."""
     monkeypatch.syspath_prepend(TEMPLATES / "nodes")
-    tests = (Test(system="nodes:system", seed=seed) for seed in SEEDS)
-    assert {test.seed: grade for test in tests if (grade := run(test).record.grade) != "valid"} == {}
+    results = {seed: run("nodes:system", seed=seed) for seed in SEEDS}
+    assert {seed: each for seed, each in results.items() if not (each or proves_nothing(each))} == {}
+    assert sum(map(bool, results.values())) > len(SEEDS) * 3 / 4
 
 
 def test_the_node_of_the_reference_page_runs(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from stored_plans import stored
 
 from splitbrain.bench.cli import main
-from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 
 STALE = """{"format":"splitbrain","version":1}
@@ -59,8 +59,7 @@ def test_in_the_report_beside_the_lints() -> None:
 
 @pytest.mark.slow
 def test_run_keeps_and_shows_it() -> None:
-    small = {"operations": 60, "clients": 4, "keys": 2, "planner": 1}
-    stale = Test(system="primary_backup", bug="no-backup-ack", faults="partition,kill", seed=5, **small)
+    stale = stored("sequential")
     result = run(stale, Path("kept"))
     assert result.record.beyond[0].startswith("not linearizable, but sequentially consistent; ")
     results = json.loads(Path("kept/results.json").read_text())

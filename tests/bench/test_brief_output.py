@@ -9,6 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 from msgspec.structs import replace
+from seed_search import passing
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.run_output import brief as lines_of
@@ -19,13 +20,15 @@ from splitbrain.reports.summary import Line
 from splitbrain.reports.violation import Violation
 
 BUG = ("ping_pong", "--bug", "previous-ping", "--faults", "none")
-STALE = ("raft", "--bug", "reads-locally", "--planner", 1)
+STALE = ("raft", "--bug", "reads-locally", "--faults", "cut.json", "--servers", 3, "--keys", 1)
+CUT = '[{"family": "partition", "shape": "isolate", "on": "leader", "at": "400ms", "lasts": "900ms"}]'
 
 
 @pytest.fixture(autouse=True)
 def somewhere(brief, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")
+    Path("cut.json").write_text(CUT)
 
 
 @pytest.fixture
@@ -47,21 +50,22 @@ def terminal(capsys, monkeypatch):
 
 @pytest.mark.parametrize("system", ["ping_pong", "raft", "lock_service"])
 def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
-    lines = printed(0, "run", system, "--seed", 1)
+    seed = passing(system).test.seed
+    lines = printed(0, "run", system, "--seed", seed)
     assert len(lines) <= 8
     assert "VALID  " in lines[1]
-    assert f"Again: splitbrain run {system} --seed 1" in lines[-2]
+    assert f"Again: splitbrain run {system} --seed {seed}" in lines[-2]
     assert not any("warning" in line for line in lines)
 
 
 @pytest.mark.slow
 def test_a_failure_ends_with_its_verdict_its_command_and_its_report(printed):
-    lines = printed(1, "run", *STALE, "--seed", 3)
+    lines = printed(1, "run", *STALE, "--seed", 4)
     assert len(lines) <= 30
     assert sum(line.startswith("stale read: ") for line in lines) == 1
     assert "How it came about:" in lines
-    assert lines[-5] == "INVALID  not linearizable: stale read on key y"
-    assert printed(1, *shlex.split(lines[-3])[1:], "-q") == [f"{lines[-5]} (raft, bug reads-locally, seed 3)"]
+    assert lines[-5] == "INVALID  not linearizable: stale read on key x"
+    assert printed(1, *shlex.split(lines[-3])[1:], "-q") == [f"{lines[-5]} (raft, bug reads-locally, seed 4)"]
     assert Path(lines[-1].removeprefix("Report: ")).is_file()
 
 
@@ -87,7 +91,7 @@ def test_the_verdict_names_the_violation_that_is_shown(printed):
 
 @pytest.mark.slow
 def test_long_evidence_and_many_warnings_are_cut(printed, terminal):
-    printed(1, "run", *STALE, "--seed", 3)
+    printed(1, "run", *STALE, "--seed", 4)
     results = read_results(find_run("latest", Path("runs")))
     record = replace(results.record, warnings=("word " * 60,) * 9)
     violation = replace(results.violation, evidence=tuple(f"row {number}" for number in range(200)))
@@ -137,11 +141,13 @@ def test_a_series_lists_a_few_failures_and_writes_junit(printed):
 @pytest.mark.slow
 def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     printed(0, "run", "ping_pong", "--seed", 1)
-    lines = printed(1, "campaign", *STALE, "--seed", 2, "--seeds", 2, "--processes", 1)
+    lines = printed(1, "campaign", *STALE, "--seed", 3, "--seeds", 2, "--processes", 1)
     assert "1 × raft: stale read" in lines
-    assert lines[-1].startswith("1 failed, 1 inconclusive in ")
-    assert printed(1, "explain", "-q")[0].endswith("seed 3)")
+    assert lines[-1].startswith("1 passed, 1 failed in ")
+    assert printed(1, "explain", "-q")[0].endswith("seed 4)")
     assert len(printed(0, "campaign", "ping_pong", "--seeds", 2, "--processes", 1, "--faults", "none")) <= 6
+    too_short = ("ping_pong", "--seeds", 1, "--processes", 1, "--faults", "none", "--time", "1us")
+    assert printed(2, "campaign", *too_short)[-1].startswith("1 inconclusive in ")
 
 
 def test_git_ignores_only_a_folder_of_runs_that_the_command_created(printed):

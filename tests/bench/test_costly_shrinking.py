@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from stored_plans import stored
 
 from splitbrain import RunResult, Test, run
 from splitbrain.bench.shrinking import search, workers
@@ -26,8 +27,7 @@ def costly(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture(scope="module")
 def stale() -> RunResult:
-    results = (run(Test("raft", bug="reads-locally", seed=seed, operations=40)) for seed in range(50))
-    return next(result for result in results if "stale read" in cause(result))
+    return run(stored("stale read"))
 
 
 @pytest.mark.slow

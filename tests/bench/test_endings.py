@@ -31,7 +31,7 @@ from splitbrain.support.interrupts import PRESSES
 LONG = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
 FAILING = [
     *("run", "primary_backup", "--bug", "no-backup-ack", "--workload", "register", "--seed", "1279"),
-    *("--faults", "partition,kill", "--clients", "4", "--keys", "2", "--operations", "60"),
+    *("--faults", "none", "--clients", "4", "--keys", "2", "--operations", "60"),
 ]
 
 
@@ -215,7 +215,7 @@ def test_who_interrupts_a_run_twice_is_told_where_its_history_is(
         raise KeyboardInterrupt
 
     monkeypatch.setattr("splitbrain.bench.run.warnings_of", interrupted)
-    assert main.run(FAILING) == 2
+    assert main.run(["run", "ping_pong", "--bug", "previous-ping", "--faults", "none", "--seed", "1"]) == 2
     command = capsys.readouterr().err.splitlines()[-1].partition("the recorded history is kept; check it with: ")[2]
     assert main.run(command.split()[1:]) == 1
 

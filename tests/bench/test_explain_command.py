@@ -16,7 +16,8 @@ from splitbrain.bench.cli.list import KINDS
 from splitbrain.bench.directories.directory import read_recorded
 
 MANUAL = (Path(__file__).resolve().parents[2] / "docs/reference/json.md").read_text()
-TWICE = "exactly_once --bug no-table --seed 0 --operations 20"
+TWICE = "exactly_once --bug no-table --faults copies.json --seed 0 --operations 20"
+COPIES = '[{"family": "messages.duplicate", "at": 0, "lasts": "2s", "rate": 0.5, "delay": "20ms"}]'
 Ask = Callable[[str], Any]
 
 
@@ -36,6 +37,7 @@ def field_names(data: object) -> Iterator[str]:
 def ask(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Ask:
     """Runs a command with --json in an empty folder. Every field of its output must be in the manual."""
     monkeypatch.chdir(tmp_path)
+    Path("copies.json").write_text(COPIES)
 
     def asked(command: str) -> Any:
         capsys.readouterr()
@@ -65,7 +67,7 @@ def test_a_failing_run_is_shrunk_and_explained(
     assert re.fullmatch(r"systems/exactly_once/\w+\.py:\d+ on_Request", event["handler"])
     assert any(change["place"].startswith("store.data.") for each in small["events"] for change in each["changed"])
     assert "shrunk to" in Path(found["report"]).read_text()
-    assert ask("explain") == found
+    assert ask("explain") == found | {"replay": f"splitbrain replay {found['run']}"}  # The plan's file may change.
     assert main.run(["explain", found["run"]]) == 1
     assert event["text"] in capsys.readouterr().out
     assert ask(small["replay"])["same"] is True
@@ -94,7 +96,9 @@ def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
 
 @pytest.mark.parametrize("seeds", [10, pytest.param(200, marks=pytest.mark.slow)])
 def test_a_search_ends_at_the_first_failing_seed(ask: Ask, seeds: int) -> None:
-    series = ask(f"run exactly_once --bug volatile-table --seed 0 --seeds {seeds} --until-failure --planner 1")
+    Path("kill.json").write_text('[{"family": "kill", "at": {"moment": "sync_done", "n": 9}, "lasts": "10ms"}]')
+    options = "--bug volatile-table --faults kill.json --operations 20"
+    series = ask(f"run exactly_once {options} --seed 0 --seeds {seeds} --until-failure")
     assert (series["verdicts"], series["failure"]["seed"], series["exit_code"]) == ({"valid": 2, "invalid": 1}, 2, 1)
     assert ask("explain")["seed"] == 2
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 import msgspec
 import networkx as nx
 import pytest
+from stored_plans import stored
 
 import splitbrain
 from splitbrain import ContractError, UsageError
@@ -14,9 +15,11 @@ from splitbrain import ContractError, UsageError
 
 @pytest.fixture(scope="module")
 def result() -> splitbrain.RunResult:
-    return splitbrain.run(
-        splitbrain.Test(system="raft", seed=2, operations=30, faults="kill,partition", time=3 * 10**9)
-    )
+    faults = [
+        splitbrain.Fault(family="kill", on="leader", at="400ms", lasts="200ms"),
+        splitbrain.Fault(family="partition", shape="isolate", on="one", at="700ms", lasts="200ms"),
+    ]
+    return splitbrain.run("raft", seed=2, operations=30, faults=faults, time="3s")
 
 
 def test_each_node_is_a_chain_and_each_delivery_has_its_sender(result: splitbrain.RunResult) -> None:
@@ -43,8 +46,7 @@ def test_a_write_of_raft_passes_through_a_majority(result: splitbrain.RunResult)
 
 
 def test_a_run_that_stopped_at_its_violation_is_repeated_that_far() -> None:
-    test = splitbrain.Test(system="raft", seed=3, bug="reads-locally", stop_on_violation=True)
-    result = splitbrain.run(test)
+    result = splitbrain.run(stored("stale read", stop_on_violation=True))
     assert not result
     assert sum(kind == "invoke" for _, kind in result.happens_before().nodes(data="kind")) == len(result.history)
 

@@ -6,13 +6,12 @@ import sys
 from pathlib import Path
 
 import pytest
+from stored_plans import stored
 
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 from splitbrain.reports.explain import explain
-
-BUG = Test(system="exactly_once", workload="kv", bug="answers-unlogged", seed=4)
 
 
 @pytest.fixture(autouse=True)
@@ -44,7 +43,7 @@ def check(*arguments: str) -> int:
 
 @pytest.mark.slow
 def test_a_run_is_judged_by_its_workload_and_told_as_in_its_report(capsys: pytest.CaptureFixture[str]) -> None:
-    result = run(BUG, Path("one"))
+    result = run(stored("forgotten replies"), Path("one"))
     assert check("one") == 1
     out = capsys.readouterr().out
     evidence = [

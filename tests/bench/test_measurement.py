@@ -149,7 +149,7 @@ def test_a_store_in_which_no_write_succeeds_is_vacuous() -> None:
 
 
 def test_a_run_that_is_too_short_for_a_write_is_vacuous() -> None:
-    record = run(Test(system="raft", seed=1, time=MILLISECOND)).record
+    record = run(Test(system="raft", seed=1, time=MILLISECOND, faults="none")).record
     assert record.grade == "vacuous"
     assert "give the run more --time" in record.sentence
 
@@ -241,20 +241,23 @@ def test_counts_add_up_and_unknown_stays_unknown() -> None:
 
 def test_partitions_during_which_nothing_succeeded_are_no_pass() -> None:
     """The store has a bug that only a read during a partition shows."""
-    record = run(Test(system="raft", bug="reads-locally", seed=2, planner=2)).record
+    cuts = [Fault(family="partition", shape="isolate-fully", on="all", at=at, lasts="200ms") for at in ("1s", "2s")]
+    record = run("raft", bug="reads-locally", seed=2, faults=cuts, timeout="100ms").record
     assert (record.grade, record.tested.succeeded_during_faults) == ("vacuous", 0)
-    assert "(7 partition, 1 kill, 1 pause)" in record.sentence
-
-
-def test_partitions_that_turn_all_clients_away_prove_nothing() -> None:
-    result = run("raft", bug="reads-locally", seed=2, planner=2)
-    assert (result.grade, result.record.tested.succeeded_during_faults) == ("vacuous", 0)
+    assert "(2 partition)" in record.sentence
 
 
 def test_a_fault_after_the_heal_counts_as_tested() -> None:
     """Every operation is answered late, but in time. Then clients are served while a server is away."""
-    result = run("primary_backup", seed=7, time="3s", timeout="1s", operations=20)
+    served = Trigger(moment="served")
+    faults = [
+        Fault(family="pause", on="all", at=0, lasts="600ms"),
+        Fault(family="pause", on="one", at=served, until=served, lasts="60s"),
+    ]
+    options = {"seed": 1, "time": "600ms", "timeout": "2s"}
+    result = run("raft", faults=faults, **options)
     assert (result.grade, result.record.tested.succeeded_during_faults) == ("valid", 0)
+    assert run("raft", faults=faults[:1], **options).grade == "vacuous"
 
 
 class Access(Message, frozen=True):

@@ -4,8 +4,8 @@ import json
 from pathlib import Path
 
 import pytest
-from campaign import made
-from record import table
+from campaign import finding
+from seed_search import passing
 
 import splitbrain
 from splitbrain.bench.cli import main
@@ -13,7 +13,6 @@ from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.checkers.models import NAMES
 
 HERE = Path(__file__).resolve()
-FOUND = table()
 EXITS = {"valid": 0, "invalid": 1, "unknown": 2}
 HISTORIES = sorted((HERE.parents[1] / "findings").iterdir())
 
@@ -28,14 +27,12 @@ def said(*arguments: str) -> int:
 def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Broken invariants and liveness included, which no history shows."""
     monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.Inquiry.story", lambda *_, **__: None)  # It takes long.
-    bugs = {bug: FOUND[f"{name}/{bug}"] for bug in system(name).bugs}
-    for bug, (workload, seed, *_) in [*bugs.items()][:1]:
-        for planted, expected in ((bug, "invalid"), (None, "valid")):
-            test = made(name, str(workload), int(str(seed)), planted)
-            result = splitbrain.run(test, tmp_path / expected)
-            assert result.record.grade == expected
-            assert splitbrain.check(tmp_path / expected).validity == expected
-            assert said(str(tmp_path / expected)) == EXITS[expected]
+    broken = finding(name, next(iter(system(name).bugs))).test
+    for test, expected in ((broken, "invalid"), (passing(name, workload=broken.workload).test, "valid")):
+        result = splitbrain.run(test, tmp_path / expected)
+        assert result.record.grade == expected
+        assert splitbrain.check(tmp_path / expected).validity == expected
+        assert said(str(tmp_path / expected)) == EXITS[expected]
 
 
 @pytest.mark.parametrize("path", HISTORIES, ids=lambda path: path.name)

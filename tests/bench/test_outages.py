@@ -7,6 +7,8 @@ from random import Random
 import pytest
 import standby_service
 from click.testing import CliRunner
+from seed_search import failing
+from stored_plans import stored
 
 from splitbrain import ContractError, Fault, FaultModel, Test, Tolerance, UsageError, run, service
 from splitbrain.bench.cli import replay
@@ -35,7 +37,7 @@ def seconds(result):
 
 @pytest.mark.slow
 def test_the_default_faults_find_a_slow_takeover_without_roles():
-    assert any(run(made("unseen", seed)).record.grade == "invalid" for seed in range(40))
+    assert failing("standby_service:unseen").found_by == ("linearizable",)
 
 
 @pytest.mark.slow
@@ -96,7 +98,7 @@ def test_the_command_of_a_test_has_a_time_only_if_it_was_given():
 def test_a_stated_failover_time_lifts_the_bound():
     record = run(made("too_slow", schedule=outage())).record
     assert any("no other server led within 80 s" in warning for warning in record.warnings)
-    assert run(made("stated", faults="partition")).record.grade == "invalid"
+    assert failing("standby_service:stated", faults="partition").found_by == ("linearizable",)
 
 
 @pytest.mark.slow
@@ -108,7 +110,7 @@ def test_a_run_with_an_outage_replays(tmp_path):
 
 @pytest.mark.slow
 def test_an_outage_shrinks_to_a_plain_fault():
-    result = run(made("stated", faults="partition", operations=40))
+    result = run(stored("slow takeover"))
     small = shrink(result, lambda each: each.found_by).result.test
     [fault] = small.schedule
     assert not fault.outage
@@ -118,7 +120,7 @@ def test_an_outage_shrinks_to_a_plain_fault():
 
 @pytest.mark.slow
 def test_the_pattern_leaders_needs_a_service_that_tells_who_leads():
-    assert any(run(made("seen", seed, faults="leaders")).record.grade == "invalid" for seed in range(10))
+    assert failing("standby_service:seen", faults="leaders").found_by == ("linearizable",)
     with pytest.raises(UsageError, match="give a service `leads=`"):
         run(made("unseen", faults="leaders"))
 

@@ -33,7 +33,7 @@ sys.exit(main.run(sys.argv[1:]))
 """
 """The command, with workers from the second seed on."""
 
-RARE_BUG = ["exactly_once", "--bug", "volatile-table", "--planner", "1", "--seed", "0"]
+RARE_BUG = ["exactly_once", "--bug", "volatile-table", "--seed", "0"]
 FAILING = ["ping_pong", "--bug", "previous-ping", "--faults", "none", "--operations", "10", "--seed", "1"]
 
 

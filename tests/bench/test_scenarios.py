@@ -5,6 +5,8 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from seed_search import first
+from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, Tolerance, Trigger, UsageError, run
 from splitbrain.bench.definition.generators import Context, Each, Update, Wait
@@ -78,15 +80,14 @@ def test_without_scenarios_the_fourth_planner_draws_the_plans_of_the_third(optio
 
 @pytest.mark.slow
 def test_a_run_without_plan_json_replays_although_it_keeps_only_the_faults_that_began(tmp_path):
-    system, shorter = str(BENCHMARKS / "correct_services" / "viewstamped.py"), 0
-    for seed in seeds_with_scenarios(system, 2):
-        test = Test(system, seed=seed)
-        first = run(test, tmp_path / str(seed))
-        (first.directory / "plan.json").unlink()
-        stored = read_plan(first.directory)
-        shorter += len(stored) < len(plan_of(test).faults)
-        assert run(test, recording=Recording(stored, "")).record.event_log == first.record.event_log
-    assert shorter
+    system = str(BENCHMARKS / "correct_services" / "viewstamped.py")
+    tests = (Test(system, seed=seed) for seed in seeds_with_scenarios(system, 40))
+    test = first(tests, lambda result: result.record.faults_begun < len(result.plan.faults) - 1).test
+    kept = run(test, tmp_path / "run")
+    (kept.directory / "plan.json").unlink()
+    faults = read_plan(kept.directory)
+    assert len(faults) < len(kept.plan.faults)
+    assert run(test, recording=Recording(faults, "")).record.event_log == kept.record.event_log
 
 
 def test_a_key_is_read_before_it_is_overwritten_and_by_others_afterwards():
@@ -143,14 +144,16 @@ def planted(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("bug", "seed"), [("longest-log-wins", 2), ("grants-by-time-of-day", 2)])
-def test_scenarios_find_bugs_that_need_two_faults(planted, bug, seed):
-    assert run(Test(planted(bug), seed=seed)).found_by == ("linearizable",)
+@pytest.mark.parametrize("bug", ["longest-log-wins", "grants-by-time-of-day"])
+def test_scenarios_find_bugs_that_need_two_faults(bug):
+    test = stored(f"scenarios {bug}")
+    assert test.plan.outline.scenarios
+    assert run(test).found_by == ("linearizable",)
 
 
 @pytest.mark.slow
-def test_no_further_outage_repairs_a_system_that_is_stuck(planted):
-    test = Test(planted("silent-peers-never-asked"), seed=3)
+def test_no_further_outage_repairs_a_system_that_is_stuck():
+    test = stored("scenarios silent-peers-never-asked")
     result = run(test)
     assert result.found_by == ("liveness",)
     outages = [each.unit for each in plan_of(test).faults if each.outage]
@@ -174,15 +177,15 @@ def test_a_handwritten_plan_shows_the_planted_bug_that_scenarios_seldom_find(pla
 
 
 @pytest.mark.slow
-def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler(planted):
-    test = Test(planted("snapshot-misses-last-record"), seed=1001)
+def test_shrinking_keeps_a_restart_that_came_just_after_a_rare_handler():
+    test = stored("scenarios snapshot-misses-last-record")
     fixed = next(chosen(run(test)))
     assert run(fixed).found_by == ("linearizable",)
 
 
 @pytest.mark.slow
-def test_a_test_with_fixed_requests_gets_new_clients_where_the_run_got_them_at_a_failover(planted):
-    test = Test(planted("restart-forgets-lease"), seed=1000)
+def test_a_test_with_fixed_requests_gets_new_clients_where_the_run_got_them_at_a_failover():
+    test = stored("scenarios restart-forgets-lease")
     result = run(test)
     fixed = next(chosen(result))
     repeat = run(fixed)

@@ -9,10 +9,11 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
+from seed_search import first, seeds
+from stored_plans import stored
 
 from splitbrain import Effect, Fault, Request, Test, Trigger, check, load, run
 from splitbrain.bench.cli import main
-from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.layout import Bracketed, folded
@@ -30,18 +31,17 @@ from splitbrain.bench.shrinking.steps import (
 from splitbrain.reports.cause import cause
 from splitbrain.support.units import MILLISECOND
 
-BUGS = {"primary_backup": "no-backup-ack", "broadcast": "no-resend", "kafka": "reuses-offsets"}
+BUGS = ("sequential", "lost broadcast", "reused offset")
 """One that an invariant finds, one that shows when all servers are asked in the end, and one of whose few operations
 nothing can be told without the bug."""
-SEEDS = {"kafka": 4}
 
 
 @pytest.fixture(scope="module")
 def smallest() -> dict[str, RunResult]:
     """The smallest failures found of these bugs."""
     found = {}
-    for name, bug in BUGS.items():
-        result = run(Test(system=name, bug=bug, seed=SEEDS.get(name, 0), planner=1))
+    for name in BUGS:
+        result = run(stored(name))
         shrunk = shrink(result, cause)
         assert shrunk.result is not None
         assert cause(shrunk.result) == cause(result)
@@ -115,10 +115,9 @@ def test_a_wait_ends_before_the_test_does() -> None:
 
 @pytest.mark.slow
 def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_small() -> None:
-    result = run(Test(system="sharded", bug="serves-on", seed=2))
-    plan = plan_of(result.test).faults
-    assert isinstance(plan[-1].until, Trigger)
-    assert plan[-1].until.follows not in {fault.unit for fault in plan}
+    loss = Fault(unit=98, family="messages.loss", rate=0.01, at=0, lasts="1s", until=Trigger(moment="stop", follows=99))
+    test = stored("sequential")
+    result = run(replace(test, plan=replace(test.plan, faults=(*test.plan.faults, loss))))
     shrunk = shrink(result, cause)
     assert shrunk.result is not None
     assert len(shrunk.result.history) <= 3
@@ -179,8 +178,7 @@ def test_texts_have_fewer_words() -> None:
 
 def test_a_crash_becomes_a_test_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(str(Path(__file__).parent))
-    result = run(Test(system="faulty_systems:sometimes", seed=0))
-    assert result.record.grade == "crashed"
+    result = first(seeds("faulty_systems:sometimes"), lambda result: result.grade == "crashed")
     small = shrink(result, cause).result
     assert small is not None
     assert len(small.history) < len(result.history)
@@ -210,9 +208,9 @@ def test_of_a_run_in_real_time_the_history_is_made_small(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    run(Test(system="primary_backup", workload="kv", bug="backup-reads", seed=3), "mine")
-    stored = tmp_path / "mine" / "test.json"
-    stored.write_text(stored.read_text().replace('"simulated"', '"local"'))
+    run(stored("stale backup"), "mine")
+    recorded = tmp_path / "mine" / "test.json"
+    recorded.write_text(recorded.read_text().replace('"simulated"', '"local"'))
     assert main.run(["shrink", "mine"]) == 1
     said = capsys.readouterr().out
     assert "The run was in real time, and was not repeated." in said
@@ -223,6 +221,6 @@ def test_of_a_run_in_real_time_the_history_is_made_small(
 
 
 def test_a_run_that_passes_cannot_be_shrunk(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    run(Test(system="ping_pong", seed=0, operations=20), tmp_path / "mine")
+    run(Test(system="ping_pong", seed=0, operations=20, faults="none"), tmp_path / "mine")
     assert main.run(["shrink", str(tmp_path / "mine")]) == 254
     assert "does not fail with this code: it is valid" in capsys.readouterr().err

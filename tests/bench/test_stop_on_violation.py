@@ -2,6 +2,8 @@
 
 import msgspec
 import pytest
+from seed_search import passing
+from stored_plans import stored
 
 from splitbrain import Fault, Request
 from splitbrain.bench.definition.test import Test, run_id
@@ -11,8 +13,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.event import Completion
 from splitbrain.support.units import SECOND
 
-BROKEN = Test(system="primary_backup", workload="register", seed=3, bug="backup-reads")
-KEY = "z"
+BROKEN = stored("stale backup")
 STOPPED = msgspec.structs.replace(BROKEN, stop_on_violation=True)
 
 
@@ -23,7 +24,8 @@ def test_a_run_ends_with_the_completion_that_shows_the_violation() -> None:
     assert first == list(stopped.history.events())
     last = first[-1]
     assert isinstance(last, Completion)
-    assert stopped.record.sentence.endswith(f'"{KEY}"; stopped at the first violation, at {last.time / SECOND:.3f} s')
+    key = max(stopped.history.operations, key=lambda each: each.completed or 0).key
+    assert stopped.record.sentence.endswith(f'"{key}"; stopped at the first violation, at {last.time / SECOND:.3f} s')
     assert stopped.record.healed_at is None
     assert not stopped.record.liveness.promised
 
@@ -38,23 +40,23 @@ def test_it_is_the_first_event_at_which_the_history_is_not_linearizable() -> Non
 
 
 def test_a_broken_invariant_ends_a_run_too() -> None:
-    test = Test(system="primary_backup", workload="kv", seed=1, bug="reads-alone", stop_on_violation=True)
-    result = run(test)
+    result = run("primary_backup", bug="no-backup-ack", seed=1, faults="none", stop_on_violation=True)
     (finding,) = result.record.findings
     assert result.record.ended_at == finding.time
     assert result.record.sentence.endswith(f"; stopped at the first violation, at {finding.time / SECOND:.3f} s")
 
 
 def test_a_run_in_which_all_is_well_goes_on_to_its_end() -> None:
-    test = Test(system="primary_backup", workload="register", seed=2, operations=30)
-    whole, watched = run(test), run(msgspec.structs.replace(test, stop_on_violation=True))
+    whole = passing("primary_backup", operations=30)
+    watched = run(msgspec.structs.replace(whole.test, stop_on_violation=True))
     assert whole.history == watched.history
     assert (whole.record.grade, whole.record.event_log) == ("valid", watched.record.event_log)
 
 
 def test_the_run_has_a_name_and_a_command_of_its_own() -> None:
-    assert run_id(BROKEN) != run_id(STOPPED)
-    assert command(STOPPED) == command(BROKEN) + " --stop-on-violation"
+    whole, stopped = (Test("primary_backup", seed=3, stop_on_violation=stops) for stops in (False, True))
+    assert run_id(whole) != run_id(stopped)
+    assert command(stopped) == command(whole) + " --stop-on-violation"
 
 
 def test_a_workload_that_is_only_judged_when_it_is_over_is_refused() -> None:

@@ -4,7 +4,8 @@ import re
 from pathlib import Path
 
 import pytest
-from late_replicas import system as late_replicas
+from seed_search import passing
+from stored_plans import stored
 
 from splitbrain import Context, Test, run
 from splitbrain.bench.inquiry.inquiry import Inquiry
@@ -22,7 +23,7 @@ def told(result: RunResult) -> Story:
 
 @pytest.mark.slow
 def test_a_lost_copy_is_the_cause_of_a_stale_read(tmp_path: Path) -> None:
-    result = run(Test(system=late_replicas, seed=1), tmp_path / "run")
+    result = run(stored("lost copy"), tmp_path / "run")
     texts = [sentence.text for sentence in told(result).sentences]
     assert any("writes z = 13 at s1, which sends Copy to s2 and s3" in text for text in texts)
     assert any("from s1 to s3 is lost: the link from s1 to s3 is cut" in text for text in texts)
@@ -32,7 +33,7 @@ def test_a_lost_copy_is_the_cause_of_a_stale_read(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_the_story_is_in_the_report(tmp_path: Path) -> None:
-    result = run(Test(system=late_replicas, seed=1), tmp_path / "run")
+    result = run(stored("lost copy"), tmp_path / "run")
     assert result.directory is not None
     page = (result.directory / "report.html").read_text()
     assert "the link from s1 to s3 is cut" in page
@@ -40,7 +41,7 @@ def test_the_story_is_in_the_report(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_what_is_done_again_is_said_to_be(tmp_path: Path) -> None:
-    result = run(Test(system="exactly_once", workload="kv", bug="volatile-table", seed=2), tmp_path / "run")
+    result = run(stored("forgotten replies"), tmp_path / "run")
     texts = " ".join(sentence.text for sentence in told(result).sentences)
     assert "is carried out again, since c1 sent it again" in texts
     assert texts.count("s1 is killed") == texts.count("s1 restarts") == 2
@@ -50,15 +51,15 @@ def test_what_is_done_again_is_said_to_be(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_leader_that_was_replaced_is_named(tmp_path: Path) -> None:
-    result = run(Test(system="raft", workload="register", bug="reads-locally", seed=269, servers=5), tmp_path / "run")
+    result = run(stored("replaced leader"), tmp_path / "run")
     texts = [sentence.text for sentence in told(result).sentences]
-    assert "s5 becomes leader, while s4 still acts as leader" in texts
-    assert "reads x at s5 (leader), which answers 9" in texts[-1]
+    assert "s3 becomes leader, while s4 still acts as leader" in texts
+    assert "reads y at s3 (leader), which answers 12" in texts[-1]
 
 
 @pytest.mark.slow
 def test_a_broken_invariant_is_walked_back_from(tmp_path: Path) -> None:
-    test = Test(system="causal_broadcast", bug="standing-clock", seed=0)
+    test = Test(system="causal_broadcast", bug="standing-clock", seed=0, faults="none")
     texts = [sentence.text for sentence in told(run(test, tmp_path / "run")).sentences]
     assert "c3 adds 4" in texts
     assert texts[-1].startswith("s4 gets Ask (add 4) from c3")
@@ -73,7 +74,7 @@ def test_a_write_after_the_sync_is_not_called_synced(tmp_path: Path, monkeypatch
         ctx.storage.put("last", command[1])
 
     monkeypatch.setattr(VolatileTable, "execute", and_a_late_write)
-    result = run(Test(system="exactly_once", workload="kv", bug="volatile-table", seed=2), tmp_path / "run")
+    result = run(stored("forgotten replies"), tmp_path / "run")
     texts = [event.text for event in told(result).events if "last = " in event.text]
     assert texts
     assert all(re.search(r"and syncs; writes to disk \(last = \d+\) only after the sync", text) for text in texts)
@@ -81,7 +82,7 @@ def test_a_write_after_the_sync_is_not_called_synced(tmp_path: Path, monkeypatch
 
 @pytest.mark.slow
 def test_a_fault_after_the_failure_is_not_called_needed(tmp_path: Path) -> None:
-    result = run(Test(system="sharded_raft", bug="reads-locally", seed=2), tmp_path / "run", trials=False)
+    result = run(stored("late fault"), tmp_path / "run", trials=False)
     smallest, _ = keep_smallest(result, tmp_path / "run", 100, lambda _: None)
     assert smallest is not None
     story = told(smallest)
@@ -93,57 +94,40 @@ def test_a_fault_after_the_failure_is_not_called_needed(tmp_path: Path) -> None:
 
 def test_nothing_is_looked_for_where_nothing_is_wrong(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Inquiry, "_told", None)
-    result = run(Test(system="exactly_once", workload="kv", seed=1), tmp_path / "run")
+    result = run(passing("exactly_once").test, tmp_path / "run")
     assert result.record.grade == "valid"
     assert result.record.story is None
 
 
 def test_without_time_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.SECONDS", -1)
-    result = run(Test(system=late_replicas, seed=1), tmp_path / "run", budget=None)
+    result = run(stored("lost copy"), tmp_path / "run", budget=None)
     assert told(result).note.startswith("There was no time left to find out how it came about.")
     assert " reads z, and the system answers null" in told(result).sentences[-1].text
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("system", "bug", "workload", "seed", "servers", "said"),
+    ("name", "said"),
     [
-        ("ping_pong", "any-pong", "ping", 0, 1, "its earlier request, and uses it for the later one"),
-        ("exactly_once", "two-writes", "kv", 232, 1, "is carried out again, since c4 had no answer"),
-        ("lock_service", "maybe-is-mine", "increment", 0, 2, "resource gets Write (token 1, count 1) from c2"),
-        ("lock_service", "maybe-is-mine", "increment", 0, 2, "gets Mismatch from locks, sets token from 0 to 1"),
-        ("two_phase_commit", "reads-locked", "bank", 4, 3, "r1 has carried out c0's transfer 2 from 2 to 3 when"),
-        ("broadcast", "no-resend", "broadcast", 29, 5, "s4 to s2 is lost (messages.loss); no server sends it to s1"),
-        (
-            "cristian",
-            "any-answer",
-            "time",
-            27,
-            3,
-            "(number 4294967297, time 752872183) from t (698 ms after it was sent)",
-        ),
-        (
-            "lock_service",
-            "tokens-go-back",
-            "increment",
-            2,
-            2,
-            "gets Read from c0 764 times, and answers Stale",
-        ),
-        ("unique_ids", "no-epoch", "unique_ids", 2, 3, "s3 restarts and sets count from 20 to 0"),
+        ("earlier pong", "its earlier request, and uses it for the later one"),
+        ("exactly_once/two-writes", "is carried out again, since c4 had no answer"),
+        ("lock of another", "resource gets Write (token 1, count 1) from c2"),
+        ("lock of another", "gets Mismatch from locks, sets token from 0 to 1"),
+        ("locked account", "r1 has carried out c1's transfer 2 from 4 to 0 when"),
+        ("unsent broadcast", "s4 to s2 is lost (messages.loss); no server sends it to s1"),
+        ("cristian/any-answer", "(number 4294967297, time 752872183) from t (698 ms after it was sent)"),
+        ("old token", "gets Read from c0 813 times, and answers Stale"),
+        ("count from zero", "s3 restarts and sets count from 15 to 0"),
     ],
 )
-def test_each_kind_of_mistake_has_its_words(
-    system: str, bug: str, workload: str, seed: int, servers: int, said: str, tmp_path: Path
-) -> None:
-    test = Test(system=system, bug=bug, workload=workload, seed=seed, servers=servers, planner=1)
-    assert said in "\n".join(told(run(test, tmp_path / "run")).lines())
+def test_each_kind_of_mistake_has_its_words(name: str, said: str, tmp_path: Path) -> None:
+    assert said in "\n".join(told(run(stored(name), tmp_path / "run", trials=False)).lines())
 
 
 @pytest.mark.slow
 def test_the_point_of_no_return_is_marked(tmp_path: Path) -> None:
-    result = run(Test(system="raft", workload="register", bug="reads-locally", seed=269, servers=5), tmp_path / "run")
+    result = run(stored("replaced leader"), tmp_path / "run")
     story = told(result)
     assert "becomes leader, while s4 still acts as leader" in story.sentences[story.turning - 1].text
     assert any("point of no return" in line for line in story.lines())
@@ -153,5 +137,5 @@ def test_the_point_of_no_return_is_marked(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_fault_is_only_blamed_where_runs_fail_with_it(tmp_path: Path) -> None:
-    test = Test(system="lww", workload="eventual", bug="no-repair", seed=61, planner=1)
+    test = stored("unlucky delays")
     assert "this run passes. The message delays matter too" in told(run(test, tmp_path / "run")).note

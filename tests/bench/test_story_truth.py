@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
+from seed_search import seeds
+from stored_plans import stored
 
 from splitbrain import Test, run
 from splitbrain.bench.driving.preparation import prepare
@@ -69,7 +71,7 @@ def test_the_story_of_each_system_is_true(name: str, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path) -> None:
-    result = run(Test(system="raft", bug="reads-locally", seed=3), tmp_path / "run", trials=False)
+    result = run(stored("stale read"), tmp_path / "run", trials=False)
     assert_true(result)
     assert result.record.story is not None
     text = "\n".join(result.record.story.lines())
@@ -78,24 +80,22 @@ def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path
 
 
 @pytest.mark.parametrize(
-    ("name", "bug", "workload", "seed", "told"),
+    ("name", "told"),
     [
-        ("kafka", "sends-twice", "kafka", 1000, "answers [[1, 3], [2, 3]]."),
-        ("kafka", "own-offsets", "kafka", 0, "at s2, which answers 0."),
-        ("mvcc", "forgets-commits", "append", 0, "c0's transaction (append 4 to k1, append 5 to k2) is carried out"),
-        ("mvcc", "guards-writes-only", "append", 0, "c0 runs T2 (read k2, append 3 to k0)"),
-        ("exactly_once", "small-table", "kv", 0, '2. s1 gets Request (append "13 " on x) from c2'),
-        ("exactly_once", "volatile-table", "kv", 1006, "Reply from s1 to c0 is lost."),
-        ("exactly_once", "two-writes", "kv", 232, "s1 is killed, and its disk loses the latest writes of reply/c0"),
-        ("broadcast", "no-resend", "broadcast", 0, "reads at s1"),
-        ("sharded", "skips-configurations", "sharded", 0, "to (number 2, …) and sends Ask"),
+        ("sent twice", "answers [[0, 1], [1, 1]]."),
+        ("own offsets", "at s2, which answers 0."),
+        ("forgotten commit", "c0's transaction (append 4 to k1, append 5 to k2) is carried out"),
+        ("write skew", "c0 runs T2 (read k2, append 3 to k0)"),
+        ("small table", '2. s1 gets Request (append "13 " on x) from c0'),
+        ("forgotten replies", "Reply from s1 to c1 is lost."),
+        ("exactly_once/two-writes", "s1 is killed, and its disk loses the latest writes of reply/c2"),
+        ("lost broadcast", "reads at s1"),
+        ("skipped configuration", "to (number 2, …) and sends Ask"),
     ],
 )
 @pytest.mark.slow
-def test_the_story_of_the_smallest_run_is_true(
-    name: str, bug: str, workload: str, seed: int, told: str, tmp_path: Path
-) -> None:
-    result = run(Test(system=name, bug=bug, workload=workload, seed=seed, planner=1), tmp_path / "run", trials=False)
+def test_the_story_of_the_smallest_run_is_true(name: str, told: str, tmp_path: Path) -> None:
+    result = run(stored(name), tmp_path / "run", trials=False)
     smallest, _ = keep_smallest(result, tmp_path / "run", 100, lambda _: None)
     assert smallest is not None
     assert smallest.record.story is not None
@@ -135,10 +135,11 @@ def repeated(test: Test) -> list[str]:
     ],
 )
 def test_repeats_are_found_only_where_requests_are_not_deduplicated(name: str, workload: str, bug: str) -> None:
-    assert any(
-        "is carried out again" in text for text in repeated(Test(system=name, workload=workload, bug=bug, seed=0))
-    )
-    assert repeated(Test(system=name, workload=workload, seed=0)) == []
+    def is_repeated(test: Test) -> bool:
+        return any("is carried out again" in text for text in repeated(test))
+
+    test = next(filter(is_repeated, seeds(name, workload=workload, bug=bug)))
+    assert repeated(Test(system=name, workload=workload, seed=test.seed)) == []
 
 
 @pytest.mark.slow

@@ -16,7 +16,7 @@ from splitbrain.support.units import MILLISECOND
 
 
 def test_a_run_that_passes_is_returned() -> None:
-    result = verify(system="raft", seed=3, operations=20)
+    result = verify(system="raft", seed=3, operations=20, faults="none")
     assert result.record.grade == "valid"
     assert result.test.servers == 5  # as on the command line
 

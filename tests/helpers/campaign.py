@@ -3,7 +3,7 @@
 As a script it tries 200 seeds of each bug of a system, and of the system without bug, with each of its workloads, and
 prints a table of how many seeds found the bug, the first, and the CPU time of all of them:
 
-    python tests/helpers/campaign.py [--seeds N] [--first SEED] [--correct | --sizes] [SYSTEM...]
+    python tests/helpers/campaign.py [--seeds N] [--first SEED] [--correct | --sizes | --runs] [SYSTEM...]
 
 Tests run on all cores. It exits with 1 if a run of a correct system is not valid, or if a bug was not found by any
 seed.
@@ -14,14 +14,16 @@ import sys
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from seed_search import first, seeds_and_workloads
+from stored_plans import ENTRIES, stored
+
 from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.loop import Executor, work_off
+from splitbrain.bench.campaign.loop import Executor, until, work_off
 from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
-from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import UsageError
 from splitbrain.support.cores import cores
 
@@ -33,6 +35,13 @@ clients hardly served, as in two-phase commit, where one server that is away blo
 def attempt(tested: str, workload: str, seed: int, bug: str | None = None, servers: int = 0) -> RunResult:
     """One run of such a test, in this process; nothing is kept."""
     return run(made(tested, workload, seed, bug, servers))
+
+
+def finding(tested: str, bug: str) -> RunResult:
+    """A run that finds the planted bug. A rare bug has a stored plan, and any other is searched for."""
+    name = f"{tested}/{bug}"
+    tests = [stored(name)] if name in ENTRIES else seeds_and_workloads(tested, bug)
+    return first(tests, lambda result: result.grade == "invalid")
 
 
 def made(tested: str, workload: str, seed: int, bug: str | None = None, servers: int = 0) -> Test:
@@ -50,11 +59,6 @@ def sizes(tested: str) -> tuple[int, ...]:
             return False
 
     return tuple(filter(fits, range(1, 8)))
-
-
-def not_linearizable(result: RunResult) -> bool:
-    """Whether what the clients saw is wrong, whatever the invariants say."""
-    return any(verdict.validity is Validity.INVALID for verdict in result.verdicts)
 
 
 @dataclass(frozen=True)
@@ -121,6 +125,17 @@ def campaign(pool: Executor, tested: str, seeds: range, *, bugs: bool) -> bool:
     return well
 
 
+def runs_needed(pool: Executor, tested: str) -> bool:
+    """Print how many runs it takes to find each bug, from seed 0 on. Whether all are found within a thousand."""
+    well = True
+    for bug in system(tested).bugs:
+        jobs = (Job(number=test.seed, test=test) for test in seeds_and_workloads(tested, bug, 1000))
+        rows, found = until(jobs, pool, lambda row: bool(row.found_by))
+        out(f"{tested:20}{bug:32}{len(rows) if found else '-':>5}")
+        well &= found
+    return well
+
+
 def print_row(tested: str, workload: str, bug: str, result: Hunt) -> None:
     """One line of the table."""
     seen = (result.found, result.by_history, result.by_invariant)
@@ -146,11 +161,16 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0, help="the first seed [default: 0]")
     parser.add_argument("--correct", action="store_true", help="the correct systems only")
     parser.add_argument("--sizes", action="store_true", help="the correct systems only, with 1 to 7 servers")
+    parser.add_argument("--runs", action="store_true", help="only how many runs it takes to find each bug")
     options = parser.parse_args()
+    asked = options.systems or SYSTEMS
+    if options.runs:
+        with Pool(cores()) as pool:
+            results = [runs_needed(pool, name) for name in asked]
+        return int(not all(results))
     head = f"{'found':>6}{'first':>7}{'history':>9}{'first':>7}{'invariant':>11}{'first':>7}"
     out(f"{'system':20}{'bug':32}{'workload':14}{head}  {'CPU':>8}")
     seeds = range(options.first, options.first + options.seeds)
-    asked = options.systems or SYSTEMS
     with Pool(cores()) as pool:
         if options.sizes:
             results = [all_sizes(pool, name, seeds) for name in asked]

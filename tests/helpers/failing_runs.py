@@ -5,8 +5,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
-from campaign import made
-from record import table
+from campaign import finding
 
 from splitbrain import run
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
@@ -14,6 +13,16 @@ from splitbrain.bench.run import RunResult
 from splitbrain.checkers.checker import Budget
 
 QUICK = ("exactly_once", "versioned")
+SEEN_BY_CLIENTS = {
+    "exactly_once": "small-table",
+    "lock_service": "fences-writes-only",
+    "primary_backup": "backup-reads",
+    "paxos": "reads-locally",
+    "raft": "reads-locally",
+    "sharded": "accepts-late-transfers",
+    "sharded_raft": "accepts-late-transfers",
+}
+"""Bugs that break no invariant, where the first bug of the system does."""
 EVERY_SYSTEM = [
     pytest.param(name, marks=() if name in QUICK else pytest.mark.slow) for name in SYSTEMS if system(name).bugs
 ]
@@ -21,8 +30,6 @@ EVERY_SYSTEM = [
 
 def failing_run(name: str, directory: Path) -> RunResult:
     """The run that finds a bug of the system; if possible one that only clients see."""
-    known = table()
-    bug = min(system(name).bugs, key=lambda bug: known[f"{name}/{bug}"][2:] != ["linearizable"])
-    workload, seed, *_ = known[f"{name}/{bug}"]
+    test = finding(name, SEEN_BY_CLIENTS.get(name) or next(iter(system(name).bugs))).test
     with patch("splitbrain.bench.inquiry.inquiry.SECONDS", inf):  # The story must not depend on the machine's speed.
-        return run(made(name, str(workload), int(str(seed)), bug), directory, budget=Budget(None), trials=False)
+        return run(test, directory, budget=Budget(None), trials=False)

@@ -1,12 +1,10 @@
 """Bugs that clients can see are seen by them, and not only by invariants; and every invariant finds a bug."""
 
 import pytest
-from campaign import attempt, not_linearizable
+from seed_search import first, seeds
+from stored_plans import ENTRIES, stored
 
 from splitbrain.bench.definition.catalogue import system
-
-SEEDS = 300
-"""Within so many seeds each bug must show itself. The hunt ends at the first one that finds it."""
 
 WORKLOAD = {
     "exactly_once": "kv",
@@ -26,8 +24,9 @@ WORKLOAD = {
     [(name, bug) for name in ("exactly_once", "versioned", "primary_backup") for bug in system(name).bugs],
 )
 def test_clients_see_every_planted_bug(name: str, bug: str) -> None:
-    workload = WORKLOAD.get(bug, WORKLOAD[name])
-    assert any(not_linearizable(attempt(name, workload, seed, bug)) for seed in range(SEEDS))
+    rare = f"{name}/{bug}"
+    tests = [stored(rare)] if rare in ENTRIES else seeds(name, bug=bug, workload=WORKLOAD.get(bug, WORKLOAD[name]))
+    assert first(tests, lambda result: "linearizable" in result.found_by).grade == "invalid"
 
 
 @pytest.mark.parametrize(
@@ -40,8 +39,5 @@ def test_clients_see_every_planted_bug(name: str, bug: str) -> None:
     ],
 )
 def test_every_invariant_finds_a_bug(bug: str, invariant: str) -> None:
-    for seed in range(SEEDS):
-        findings = attempt("primary_backup", "register", seed, bug).record.findings
-        if invariant in [finding.monitor for finding in findings]:
-            return
-    pytest.fail(f"{invariant} was never broken")
+    tests = seeds("primary_backup", bug=bug, workload="register")
+    assert first(tests, lambda result: invariant in result.found_by).grade == "invalid"

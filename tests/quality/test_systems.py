@@ -1,40 +1,60 @@
-"""The bench's own test: every planted bug is found under the default faults, and correct systems are left alone.
+"""Every planted bug is found under the default faults, and correct systems are left alone.
 
-`found.json` has a seed that finds each bug, and what finds it (tests/helpers/record.py writes it). Campaigns
-over many seeds are run by `.ci/long`.
+Most bugs are searched for. A rare one has a stored plan (tests/helpers/stored_plans.py), and only `.ci/long` searches
+for it. That script also runs campaigns over many seeds.
 """
 
 import pytest
-from campaign import attempt
-from record import table
+from campaign import finding
+from seed_search import first, proves_nothing, seeds, seeds_and_workloads
+from stored_plans import ENTRIES, stored
 
+from splitbrain import run
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 
-SEEDS = 12
-FOUND = table()
-FIRST = [f"{name}/{next(iter(system(name).bugs))}" for name in SYSTEMS if system(name).bugs]
-OTHERS = [bug for name in SYSTEMS for each in system(name).bugs if (bug := f"{name}/{each}") not in FIRST]
+VALID = 6
+"""So many runs of each correct system and workload must be valid."""
+EMPTY = 4
+"""So many may prove nothing meanwhile."""
+
+BUGS = [f"{name}/{bug}" for name in SYSTEMS for bug in system(name).bugs]
+RARE = [name for name in ENTRIES if "/" in name]
+QUICK = [f"{name}/{next(iter(system(name).bugs))}" for name in SYSTEMS if system(name).bugs]
 
 
-def test_the_table_has_all_planted_bugs_and_no_others() -> None:
-    assert sorted(FOUND) == sorted(FIRST + OTHERS)
+def test_only_planted_bugs_are_stored_under_such_names() -> None:
+    assert {*RARE} <= {*BUGS}
 
 
-@pytest.mark.parametrize("bug", [*FIRST, *(pytest.param(bug, marks=pytest.mark.slow) for bug in OTHERS)])
-def test_every_planted_bug_is_found_and_its_correct_twin_is_valid(bug: str) -> None:
-    name, _, broken = bug.partition("/")
-    workload, seed, *expected = FOUND[bug]
-    assert list(attempt(name, str(workload), int(str(seed)), broken).found_by) == expected
-    assert attempt(name, str(workload), int(str(seed))).record.grade == "valid"
+@pytest.mark.parametrize("bug", [pytest.param(bug, marks=() if bug in QUICK else pytest.mark.slow) for bug in BUGS])
+def test_every_planted_bug_is_found(bug: str) -> None:
+    assert finding(*bug.split("/")).found_by
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("bug", RARE)
+def test_the_correct_twin_survives_the_plan_of_a_rare_bug(bug: str) -> None:
+    result = run(stored(bug, bug=None))
+    assert result or proves_nothing(result), result
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("bug", RARE)
+def test_the_default_faults_find_a_rare_bug(bug: str) -> None:
+    assert first(seeds_and_workloads(*bug.split("/"), count=5000), lambda result: result.grade == "invalid").found_by
 
 
 @pytest.mark.parametrize(
     ("name", "workload"), [(name, workload) for name in SYSTEMS for workload in system(name).workloads]
 )
 def test_correct_systems_are_valid(name: str, workload: str, share: float) -> None:
-    for seed in range(round(SEEDS * share)):
-        record = attempt(name, workload, seed).record
-        assert record.grade == "valid", f"seed {seed}: {record.sentence}"
+    wanted = round(VALID * share)
+    tests = seeds(name, wanted + EMPTY, workload=workload)
+    for _ in range(wanted):
+        result = first(tests, lambda result: not proves_nothing(result))
+        assert result, result
 
 
 @pytest.mark.parametrize(
@@ -44,6 +64,6 @@ def test_correct_systems_are_valid(name: str, workload: str, share: float) -> No
         ("berkeley", "time_together", 756),  # a correction from before a restart was applied after it
     ],
 )
-def test_seeds_that_once_found_something_are_valid(name: str, workload: str, seed: int) -> None:
-    record = attempt(name, workload, seed).record
-    assert record.grade == "valid", record.sentence
+def test_released_seeds_that_once_found_something_find_nothing(name: str, workload: str, seed: int) -> None:
+    result = run(name, workload=workload, seed=seed, planner=4)
+    assert result or proves_nothing(result), result

@@ -1,40 +1,42 @@
 """Runs that fail for the same reason have the same cause, others have not."""
 
 import pytest
+from seed_search import failing, first, seeds
+from stored_plans import stored
 
-from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 from splitbrain.reports.cause import alike, cause, name_of, title
 
 
-def of(system: str, seed: int, bug: str | None = None, workload: str | None = None, operations: int = 100) -> str:
-    return cause(run(Test(system=system, seed=seed, bug=bug, workload=workload, operations=operations, planner=1)))
+def causes(system: str, bug: str, **options: object) -> list[str]:
+    """The causes of the first two runs that fail."""
+    tests = seeds(system, bug=bug, **options)
+    return [cause(first(tests, lambda result: result.found_by)) for _ in range(2)]
 
 
 def test_a_valid_run_has_none() -> None:
-    assert of("ping_pong", 0) == ""
+    assert cause(run("ping_pong", faults="none")) == ""
 
 
 def test_what_clients_saw_is_named_with_the_operation_that_shows_it() -> None:
-    stale = of("primary_backup", 0, "backup-reads", "kv")
-    assert stale == "linearizable: stale read, of get"
+    assert cause(run(stored("stale backup"))) == "linearizable: lost write, of get"
 
 
 def test_an_invariant_comes_before_what_it_led_to() -> None:
-    seeds = {of("primary_backup", seed, "no-backup-ack", "register") for seed in (0, 2)}
-    assert len(seeds) == 1
-    assert seeds.pop().startswith("accepted-first: the primary … answered before")
+    result = run(stored("sequential"))
+    assert "linearizable" in result.found_by
+    assert cause(result).startswith("accepted-first: the primary … answered before")
 
 
-def test_it_stays_the_same_when_the_test_gets_smaller() -> None:
-    whole = of("primary_backup", 0, "no-backup-ack", "register")
-    assert of("primary_backup", 0, "no-backup-ack", "register", operations=60) == whole
+def test_it_stays_the_same_with_another_seed_and_when_the_test_gets_smaller() -> None:
+    whole, smaller = (causes("primary_backup", "no-backup-ack", operations=size, faults="none") for size in (100, 60))
+    assert len({*whole, *smaller}) == 1
 
 
 @pytest.mark.slow
 def test_how_many_findings_there_are_does_not_count() -> None:
-    assert {of("broadcast", seed, "no-resend") for seed in (0, 3)} == {"converged-set: missing at …"}
-    assert of("snapshot", 0, "one-marker") == "liveness: client … no snapshot was ok within … s"
+    assert causes("broadcast", "no-resend") == ["converged-set: missing at …"] * 2
+    assert cause(failing("snapshot", bug="one-marker")) == "liveness: client … no snapshot was ok within … s"
 
 
 @pytest.mark.parametrize(

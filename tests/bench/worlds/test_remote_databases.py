@@ -46,30 +46,32 @@ def made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts
 
 def test_etcd_is_cut_paused_and_killed(made: sshd.Hosts, tmp_path: Path) -> None:
     schedule = [
-        Fault(unit=0, family="partition", at=SECOND // 2, lasts=SECOND // 2, on="n3", shape="isolate"),
-        Fault(unit=1, family="pause", at=Trigger(moment="stop", follows=0), lasts=SECOND // 2, on="n2"),
-        Fault(unit=2, family="kill", at=Trigger(moment="stop", follows=1), lasts=SECOND // 2, on="n3"),
+        Fault(unit=0, family="partition", at=SECOND // 2, lasts=SECOND // 2, on="follower", shape="isolate"),
+        Fault(unit=1, family="pause", at=Trigger(moment="stop", follows=0), lasts=SECOND // 2, on="follower"),
+        Fault(unit=2, family="kill", at=Trigger(moment="stop", follows=1), lasts=SECOND // 2, on="follower"),
     ]
     test = Test(system="etcd", seed=1, remote=ALIASES, schedule=schedule, time=8 * SECOND, rate=30)
     record = run(test, tmp_path / "run").record
     assert record.grade == "valid", record.sentence
     assert [effect.family for effect in record.effects if effect.count] == ["partition", "pause", "kill"]
-    assert (tmp_path / "run" / "nodes" / "n3.log").read_text().count("starting an etcd server") == 2
+    (killed,) = record.effects[-1].targets
+    assert (tmp_path / "run" / "nodes" / f"{killed}.log").read_text().count("starting an etcd server") == 2
     assert f"from {made.hosts[1].address}" in made.hosts[2].sessions.read_text(), "it came through the jump host"
     assert [host.rules() for host in made.hosts] == ["", "", ""]
 
 
 def test_links_between_hosts_are_held(made: sshd.Hosts) -> None:
-    hold = Fault(unit=0, family="links.hold", at=SECOND, lasts=2 * SECOND, on="all > n3", bandwidth=50_000)
-    # If n3 leads, nothing succeeds during the fault. The final read of a set then still tests the earlier writes.
+    hold = Fault(unit=0, family="links.hold", at=SECOND, lasts=2 * SECOND, on="all > follower", bandwidth=50_000)
     given = {"workload": "set", "network": "proxies", "time": 8 * SECOND, "rate": 30}
     result = run(Test(system="etcd", seed=1, remote=ALIASES, schedule=hold, **given))
     [effect] = result.record.effects
     assert result, result.record.sentence
     assert effect.count
     begun = (effect.started or 0) + SECOND
-    at_n3 = [each for each in result.history.operations if each.node in ("c2", "c5") and each.outcome == "ok"]
-    assert min(each.completed or 0 for each in at_n3 if each.invoked > begun) >= (effect.stopped or 0)
+    held = effect.detail.partition("→ ")[2][:2]
+    clients = {"n1": ("c0", "c3"), "n2": ("c1", "c4"), "n3": ("c2", "c5")}[held]
+    at_held = [each for each in result.history.operations if each.node in clients and each.outcome == "ok"]
+    assert min(each.completed or 0 for each in at_held if each.invoked > begun) >= (effect.stopped or 0)
 
 
 def test_the_run_goes_on_without_a_host_that_dies(made: sshd.Hosts) -> None:

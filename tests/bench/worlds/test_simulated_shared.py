@@ -12,9 +12,8 @@ from typing import Any, ClassVar
 
 import pytest
 from scripted import MODEL, MS
+from seed_search import passing
 
-from splitbrain import Test, run
-from splitbrain.bench.definition import catalogue
 from splitbrain.bench.worlds.simulated import Simulation, world
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import ClientNode, Context, Node
@@ -172,6 +171,4 @@ def test_what_is_only_read_may_lie_anywhere() -> None:
 @pytest.mark.parametrize("name", ["primary_backup", "raft_membership", "mapreduce", "transactions", "broadcast"])
 def test_bundled_systems_which_are_not_looked_into_share_nothing(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(world, "_OURS", "nobody")
-    system = catalogue.system(name)
-    test = Test(system=name, workload=system.workloads[0], seed=1, servers=system.servers, operations=40)
-    assert run(test).record.grade == "valid"
+    assert passing(name, operations=40)

@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 import pytest
 from clusters.cluster import Cluster
+from seed_search import SEEDS
 
 from splitbrain import Model, cas_register, check
 from splitbrain.bench.definition.test import Test
@@ -197,5 +198,5 @@ def history(system: str, workload: str, seed: int) -> History:
     ],
 )
 def test_it_is_not_linearizable(system: str, workload: str, model: Callable[[], Model]) -> None:
-    verdicts = [check(history(system, workload, seed), model()) for seed in range(4)]
+    verdicts = (check(history(system, workload, seed), model()) for seed in range(SEEDS))
     assert any(verdict.validity is Validity.INVALID for verdict in verdicts)

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from seed_search import SEEDS
 
 from splitbrain import Test, check, run
 from splitbrain.bench.cli.main import run as command
@@ -30,12 +31,12 @@ def test_each_setting_has_its_level_and_no_stronger_one(isolation: str, workload
 @pytest.mark.slow
 @pytest.mark.parametrize(("bug", "anomaly"), ANOMALIES)
 def test_each_bug_causes_the_anomaly_that_the_readme_names(bug: str, anomaly: str) -> None:
-    runs = (judged(seed, bug=bug, workload="ranges" if bug in OF_RANGES else "append") for seed in range(40))
+    runs = (judged(seed, bug=bug, workload="ranges" if bug in OF_RANGES else "append") for seed in range(SEEDS))
     assert any(anomaly in each.title for found in runs for each in found.anomalies.values())
 
 
 def test_replicas_that_answer_alone_show_a_long_fork() -> None:
-    runs = (judged(seed, "read_committed", workload="long_fork", rate=1000) for seed in range(20))
+    runs = (judged(seed, "read_committed", workload="long_fork", rate=1000) for seed in range(SEEDS))
     assert any(each.also == "long fork" for found in runs for each in found.anomalies.values())
 
 

@@ -3,22 +3,18 @@
 from pathlib import Path
 
 import pytest
-import tested_services
+from stored_plans import stored
 
-from splitbrain import Test, run
+from splitbrain import run
 
-FOUND = {"reads_locally": 1, "writes_again": 12, "answers_early": 10}
-"""Seeds that find the variants. The stories are those of the second planner's runs."""
+VARIANTS = ("reads_locally", "writes_again", "answers_early")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("variant", FOUND)
+@pytest.mark.parametrize("variant", VARIANTS)
 def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None:
-    grades = {
-        name: run(Test(system=f"{tested_services.__name__}:{name}", seed=FOUND[variant])).record.grade
-        for name in (variant, "correct")
-    }
-    assert grades == {variant: "invalid", "correct": "valid"}
+    assert run(stored(f"service {variant}")).grade == "invalid"
+    assert not run(stored(f"service {variant}", system="tested_services:correct")).found_by
 
 
 @pytest.mark.parametrize(
@@ -30,8 +26,6 @@ def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None
     ],
 )
 def test_the_report_says_what_the_service_has_done(variant: str, said: str, tmp_path: Path) -> None:
-    story = run(
-        Test(system=f"{tested_services.__name__}:{variant}", seed=FOUND[variant], planner=2), tmp_path / "run"
-    ).record.story
+    story = run(stored(f"service {variant}"), tmp_path / "run").record.story
     assert story is not None
     assert any(said in sentence.text for sentence in story.sentences)
