@@ -91,6 +91,19 @@ def test_a_server_that_ends_is_a_crash() -> None:
 
 
 @pytest.mark.slow
+def test_the_adapter_prepares_a_server_in_that_server_s_own_temporary_folder() -> None:
+    assert simulated("temporary")
+    assert not Path("/tmp/registerd.prepared").exists()
+
+
+@pytest.mark.slow
+def test_a_server_that_stops_at_a_limit_is_told_the_limit() -> None:
+    with pytest.raises(ContractError) as raised:
+        simulated("on_ipv6")
+    assert raised.value.__notes__[0].startswith("n1 has tried IPv6, which is not simulated; this limit")
+
+
+@pytest.mark.slow
 def test_a_server_at_the_wrong_address_is_told_where_it_listens() -> None:
     with pytest.raises(ContractError, match=r"127\.0\.0\.1:7000"):
         simulated("misplaced")

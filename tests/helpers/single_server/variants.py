@@ -71,6 +71,14 @@ class Mistaken(Registerd):
         return [[word.replace("registerd.py", self.program) for word in super().commands(site)[0]]]
 
 
+class Temporary(Scripted):
+    """Its server starts only if it sees the file that `prepare` has left in /tmp."""
+
+    def prepare(self, site: Site) -> None:
+        super().prepare(site)
+        open("/tmp/registerd.prepared", "x").close()
+
+
 class Wordy(Registerd):
     def differences(self, sites: Sequence[Site]) -> str:
         return sites[0].options["padding"].upper()
@@ -93,6 +101,8 @@ talkative = replace(system, database=Scripted("echo starting afresh; rm -f regis
 mortal = replace(system, database=Scripted("{server} & sleep 3; echo panic: no index; seq 1000 1200; exit 3"))
 deaf = Scripted(f"test -e started && exec {sys.executable} -ISc '{DEAF}'; touch started; exec {{server}}")
 stalling = replace(system, database=deaf, fault_model=replace(system.fault_model, liveness="3s"))
+temporary = replace(system, database=Temporary("test -e /tmp/registerd.prepared && exec {server}"))
+on_ipv6 = replace(system, database=Scripted(f"{sys.executable} -ISc 'import socket; socket.socket(socket.AF_INET6)'"))
 brittle = replace(system, database=Scripted("test -e started && exit 3; touch started; exec {server}"))
 mapping = replace(system, database=Scripted(f"{sys.executable} -ISc '{MAP}'; exec {{server}}"))
 spinning = replace(system, database=Scripted(f"{sys.executable} -ISc '{SPIN}'; exec {{server}}"))

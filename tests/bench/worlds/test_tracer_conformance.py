@@ -1,0 +1,38 @@
+"""CPython's tests of its system calls, as a traced program. They were written for Linux, and not for the tracer."""
+
+import json
+import subprocess
+import sys
+from contextlib import closing
+from importlib.util import find_spec
+from pathlib import Path
+
+import pytest
+from traced import PROGRAMS, Host, needs_tracer
+
+pytestmark = [needs_tracer, pytest.mark.slow]
+
+RUNNER = (sys.executable, "-ISB", str(PROGRAMS / "cpython_tests.py"))
+KNOWN = {
+    "test_posix.PosixTester.test_sched_getaffinity": "every process has both processors, even one that does not exist",
+    "test_posix.PosixTester.test_sched_setaffinity": "the tracer chooses the real processor, so the call has no effect",
+}
+"""The tests that fail only under the tracer, and why."""
+
+
+@pytest.mark.parametrize(
+    ("modules", "least"),
+    [("test_select test_poll test_epoll test_posix.PosixTester", 80), ("test_os", 200), ("test_socket", 250)],
+)
+def test_cpython_s_tests_pass_unless_they_fail_on_linux_too(modules: str, least: int, tmp_path: Path) -> None:
+    if sys.version_info[:2] != (3, 11) or not find_spec("test") or not find_spec("test.test_socket"):
+        pytest.skip("the list of differences is for the tests of Python 3.11")
+    with closing(Host(tmp_path)) as host:
+        result = json.loads(host.run(*RUNNER, *modules.split(), seconds=3600).splitlines()[-1])
+    assert result["run"] >= least
+    failed = {name: trace for name, trace in result["failed"].items() if name not in KNOWN}
+    if failed:
+        on_linux = subprocess.run([*RUNNER, *failed], capture_output=True, text=True, check=True, cwd=tmp_path).stdout
+        for name in json.loads(on_linux.splitlines()[-1])["failed"]:
+            failed.pop(name, None)
+    assert not failed, "\n".join(f"{name}: {trace}" for name, trace in failed.items())
