@@ -188,15 +188,19 @@ def plan_with_all(case: Case) -> list[Fault]:
 
     A system need not survive a damaged disk: Raft may crash when it reads a torn write, and that ends the run. So the
     faults that damage a disk come last, and their servers stay down until the heal.
+    The only server of the database may end when it finds its damaged file, so its crash follows its start at once.
     """
-    damaging = ("corruption", "disk.loss", "disk.torn")
-    final = ("crash", *damaging)
+    is_database = "corruption" in case.able
+    damaging = () if is_database else ("disk.loss", "disk.torn")
+    final = ("corruption", "crash", *damaging)
     order = sorted(case.able, key=lambda family: (family in final, FAMILIES[family].kills, family))
     plan = [fault(family, unit, case.lasts) for unit, family in enumerate(order)]
     for unit, family in enumerate(order):
         if family in damaging:
             after_previous = Trigger(moment="start", follows=unit - 1, wait=case.lasts)
             plan[unit] = msgspec.structs.replace(plan[unit], at=after_previous, lasts=3600 * SECOND)
+        elif family == "crash" and is_database:
+            plan[unit] = msgspec.structs.replace(plan[unit], at=Trigger(moment="stop", follows=unit - 1))
     return plan
 
 

@@ -34,17 +34,20 @@ def with_power_failures(library: str, mode: str, moments: list[Trigger]) -> RunR
 
 
 def test_a_library_that_syncs_survives(library: str) -> None:
-    """The disk stalls after some sync, so that each step of a commit is hit."""
+    """The disk stalls after some sync, so that each step of a commit is hit.
+
+    Some more failures are planned, because one may come while the server is still down.
+    """
     random = Random(library)
     moments = [
         Trigger(
             moment="sync_done", n=random.randint(1, 5), after=(1 + unit) * APART, follows=unit - 1 if unit else None
         )
-        for unit in range(FAILURES)
+        for unit in range(FAILURES * 11 // 10 + 1)
     ]
     result = with_power_failures(library, "synced", moments)
     assert result.grade == "valid", result.record.sentence
-    assert sum(effect.count for effect in result.record.effects) == FAILURES
+    assert sum(effect.count for effect in result.record.effects) >= FAILURES
     assert any("unsynced changes" in effect.detail for effect in result.record.effects)
 
 
