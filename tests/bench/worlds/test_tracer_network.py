@@ -79,6 +79,23 @@ for question in (b"a", b"b"): time.sleep(1); end.send(question); print(end.recv(
     assert run_on_other(host, client, tmp_path / "log") == "b'A'\nb'B'\nclosed\n"
 
 
+def test_an_adapter_wakes_its_server_through_shared_memory(host: Host, tmp_path: Path) -> None:
+    prelude = """
+import _multiprocessing, socket, time
+semaphore = lambda: _multiprocessing.SemLock(1, 0, 1, "/ready", False)
+"""
+    server = 'door = socket.create_server("\\0admin", family=socket.AF_UNIX); print(semaphore().acquire())'
+    adapter = """
+end = socket.socket(socket.AF_UNIX); end.connect("\\0admin"); time.sleep(1)
+_multiprocessing.SemLock._rebuild(0, 1, 1, "/ready").release()
+"""
+    assert host.run(*PYTHON, "-c", prelude + server) == ""
+    worker = Machine(host.simulation, "adapter", lambda *_: None, ADDRESS)
+    worker.start([(*PYTHON, "-c", prelude + adapter)], ".", tmp_path / "log")
+    worker.wake()
+    assert host.run() == "True\n"
+
+
 def test_each_machine_has_its_own_interface_ports_and_abstract_sockets(host: Host, tmp_path: Path) -> None:
     program = """
 import fcntl, signal, socket

@@ -37,6 +37,21 @@ inline int wake(const Process& process, Futex futex, int most) {
     return count;
 }
 
+// The shared futexes that were woken in this slice: the machine, and the place in the page. An adapter is another node
+// than its server, but on the same machine, and may share memory with it, as the tools of Corosync do.
+inline std::set<std::pair<uint32_t, Word>> shared_wakes;
+
+// Lets those wakes reach another node, and says whether any has.
+inline bool pass_on_wakes(Node& other) {
+    bool has_woken = false;
+    for (Thread& thread : other.threads) {
+        if (!thread.wait || !thread.wait->futex.is_shared) continue;
+        if (shared_wakes.count({thread.process.host, thread.wait->futex.address % page_size}))
+            has_woken = thread.wait->is_over = true;
+    }
+    return has_woken;
+}
+
 // When a thread ends, the kernel marks the robust mutexes that it holds, but knows nothing of their waiters.
 inline void wake_heirs(Node& node) {
     for (Thread& thread : node.threads) {
@@ -63,6 +78,7 @@ inline void futex_wait(Thread& thread, Futex futex, Deadline deadline) {
 
 inline void futex_wake(Thread& thread, Futex futex) {
     int count = wake(thread.process, futex, std::max(1, int(thread.argument(2))));
+    if (futex.is_shared && thread.process.host) shared_wakes.insert({thread.process.host, futex.address % page_size});
     answer(thread, count);
     if (count && thread.node().schedule.next() % wakes_per_switch == 0) thread.wait.emplace().is_over = true;
 }
