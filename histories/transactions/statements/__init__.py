@@ -12,6 +12,7 @@
    of a transaction, and `sql_steps` does so for SQL:
    * `sql` splits off the constants, and `sql_parser` makes a `query` of the rest. Together they are an `execution`.
    * `table_setup` and `schema` find each `table`, and `results` the rows in each answer.
+   * `scopes` and `collations` refuse names and texts that the engine may compare in another way than the checker.
    * `read_steps` and `change_steps` make the steps. Where an answer lacks keys, `possible_rows` may show them.
 3. `sessions` groups the statements. `uncounted` decides whether changes without a count found their rows, and
    `computed` finds the values of increments.

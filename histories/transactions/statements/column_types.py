@@ -1,5 +1,6 @@
 """The values of a column have one type, although SQL and drivers spell them in several ways."""
 
+import math
 import re
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, Final
@@ -34,6 +35,13 @@ def loosely(value: Value) -> Value:
     if isinstance(value, str):
         return "a time" if re.match(r"\d{4}-\d\d-\d\d|\d\d:\d\d", value) else re.sub(r"[\s-]", "", value.lower())
     return "a fraction" if isinstance(value, float) else value
+
+
+def stored_forms(value: Value) -> tuple[Value, ...]:
+    """The loose forms that a written value may have in a result. A fraction may be rounded to a whole number."""
+    if isinstance(value, float) and math.isfinite(value):
+        return loosely(value), math.floor(value), math.ceil(value)
+    return (loosely(value),)
 
 
 def ascends(cells: Sequence[Any]) -> bool:

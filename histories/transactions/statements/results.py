@@ -9,7 +9,7 @@ from splitbrain.errors import HistoryError
 from ...formats.inference.draft import Draft
 from ...reading import Doubt
 from ..predicates import NULL
-from .column_types import as_number, ascends, loosely, one_type
+from .column_types import as_number, ascends, loosely, one_type, stored_forms
 from .execution import Execution
 from .query import SELECT, STAR, Formula, Query
 from .questions import ROWS_REORDERED
@@ -68,13 +68,15 @@ def require_same_spelling(executions: Sequence[Execution], blame: Blame) -> None
     """Raises HistoryError for a value in a result that may be a written one, as the engine has stored it."""
     if not executions[0].table.begins_empty:
         return
-    found = {(n, v): e for e in executions[::-1] for r in e.rows or () for n, v in r.items() if type(v) in (str, float)}
+    has_fractions = any(float in map(type, each.constants) for each in executions)
+    types = (str, float, int) if has_fractions else (str, float)
+    found = {(n, v): e for e in executions[::-1] for r in e.rows or () for n, v in r.items() if type(v) in types}
     if not found:
         return
     changes = (each for each in executions if each.query.verb != SELECT)
     rows = (row for each in changes for row in (each.inserted() if each.query.inserted else [each.assigned()]))
     written = {cell for row in rows for cell in row.items()}
-    alike = set() if written.issuperset(found) else {(name, loosely(value)) for name, value in written}
+    alike = set() if written.issuperset(found) else {(n, form) for n, v in written for form in stored_forms(v)}
     for (name, value), each in found.items():
         if (name, value) not in written and (name, None) not in written and (name, loosely(value)) in alike:
             blame.statement = each.statement

@@ -33,13 +33,18 @@ _QUERY: Final = re.compile(
     re.IGNORECASE | re.DOTALL,
 )
 """The beginning of a statement that reads or changes rows. The groups have the names of its kinds."""
+_REDEFINITION: Final = (
+    r"rename|modify|change|alter (?:column )?\S+ (?:set data )?type|(?:set|drop) default|drop column"
+    r"|on (?:delete|update) (?:cascade|set)|(?:drop|truncate|exchange) partition"
+)
+"""The forms of `alter table` that change rows, or what later statements do to them."""
 _KINDS: Final = {
     r"(?:begin|start transaction)\b[^;]*(?:; ?set transaction\b[^;]*)?": BEGIN,
     r"(?:commit|end)(?: work| transaction)?": COMMIT,
     r"(?:rollback|abort)(?: work| transaction)?": ROLLBACK,
     r"(?:drop (?:table|database|schema)|truncate|create or replace table) [^;]*": RESET,
     r"create (?:\w+ )*?(?:table|index|database|schema) (?!.*\bselect\b)[^;]*|drop index [^;]*": SETTING,
-    r"(?:alter table(?!.*\brename\b)|use|pragma|show|desc|describe|grant|comment on) [^;]*": SETTING,
+    rf"(?:alter table(?!.*\b(?:{_REDEFINITION})\b)|use|pragma|show|desc|describe|grant|comment on) [^;]*": SETTING,
     r"(?:analyze|vacuum|checkpoint)\b[^;]*|explain (?!.*\banalyze\b)[^;]*|lock [^;]* mode(?: nowait)?": SETTING,
     r"(?:select|do) [^;]*": SETTING,
     r"set (?:[^;]*=[^;]*|[^;]* to [^;]*|(?:\w+ )?(?:transaction|characteristics|names|time zone)\b[^;]*)": SETTING,

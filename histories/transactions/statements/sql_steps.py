@@ -17,6 +17,7 @@ from . import results, sql
 from .answers import Answer, Answers, decoded
 from .calls import first_field
 from .change_steps import UNEVEN_BATCH, Changes
+from .collations import has_collation, require_exact_comparisons
 from .column_types import as_number
 from .execution import Execution
 from .fields import is_select_without_table
@@ -25,6 +26,7 @@ from .query import INSERT, SELECT, STAR, Definition, Formula, Query
 from .questions import COMPUTED_IN_ORDER
 from .read_steps import Reads
 from .schema import KEYS, table_of
+from .scopes import require_one_scope
 from .sql_parser import query_of
 from .statement import SETTING, STEPS, WRITE, Blame, Statement
 from .table import Key, Table
@@ -43,9 +45,12 @@ def add_steps(statements: list[Statement], draft: Draft, path: str) -> str:
         for each in without_setup(statements, executions, blame):
             by_table[each.query.table].append(each)
         _require_distinct(by_table, blame)
+        require_one_scope(statements, by_table, blame)
+        is_collated = has_collation(statements)
         definitions, lacking = definitions_in(statements, by_table, blame), ""
         for name, own in by_table.items():
             table = _with_rows(definitions.get(name), own, draft, blame)
+            require_exact_comparisons(own, blame, is_collated=is_collated)
             lacking = _choose_columns(table, definitions.get(name), own, draft, blame) or lacking
             table.is_plain = len(by_table) == len(table.key) == len(table.kept) == 1
             _add_steps(table, own, draft, blame)

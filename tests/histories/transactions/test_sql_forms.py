@@ -135,6 +135,55 @@ def test_what_cannot_be_judged_is_refused_with_its_line(last: str, grade: Grade)
     assert grade(f"{WIDE} | 1 {last}") == "line 3"
 
 
+@pytest.mark.parametrize(
+    "change",
+    [
+        "alter v set default 5",
+        "alter column v type int using v * 2",
+        "modify v tinyint",
+        "add foreign key (v) references u (id) on delete cascade",
+    ],
+)
+def test_a_table_that_is_redefined_is_refused(change: str, grade: Grade) -> None:
+    assert grade(f"{WIDE} | 0 alter table t {change} | 1 select v from t where id = 1 => 20") == "line 3"
+
+
+def test_a_new_index_changes_no_row(grade: Grade) -> None:
+    assert grade(f"{WIDE} | 0 alter table t add index (type) | 1 select v from t where id = 1 => 20") == "invalid"
+
+
+@pytest.mark.parametrize(
+    ("collation", "if_found", "if_missed"),
+    [("collate nocase", "line 3", "line 3"), ('collate "C"', "line 3", "valid"), ("", "line 3", "valid")],
+)
+def test_a_collation_may_ignore_case_and_accents(collation: str, if_found: str, if_missed: str, grade: Grade) -> None:
+    text = f"0 create table t (k text {collation} primary key, v int) | 0 insert into t values ('Zoë', 1)"
+    assert grade(f"{text} | 1 select v from t where k = 'zoe' => [[1]]") == if_found
+    assert grade(f"{text} | 1 select v from t where k = 'zoe' => []") == if_missed
+    assert grade(f"{text} | 1 select v from t where k = 'Zoë' => [[1]]") == "valid"
+    assert grade(f"{text} | 1 select v from t where k = 'Zoë' => []") == "invalid"
+
+
+@pytest.mark.parametrize(
+    ("setup", "found"),
+    [
+        ("0 create temp table t (k int, v int) | 1 create temp table t (k int, v int)", "line 4"),
+        ("0 create table t (k int, v int) | 1 create temporary table t (k int, v int)", "line 4"),
+        ("0 use a | 1 use b", "line 4"),
+        ("0 create table t (k int, v int) | 0 create table s.t (k int, v int) | 1 set search_path to s", "line 5"),
+        ("0 use a | 1 USE `a`", "invalid"),
+        ("0 use a | 0 create table t (k int, v int)", "invalid"),
+    ],
+)
+def test_one_name_may_stand_for_two_tables(setup: str, found: str, grade: Grade) -> None:
+    assert grade(f"{setup} | {TWO} | 1 select * from t => []") == found
+
+
+def test_a_fraction_may_be_stored_as_a_whole_number(grade: Grade) -> None:
+    text = f"{WIDE} | 1 update t set v = 1.6 where id = 1 => 1 | 2 select v from t where id = 1 => "
+    assert [grade(text + read) for read in ("1.6", "2", "10")] == ["valid", "line 4", "invalid"]
+
+
 def test_a_key_that_is_not_first_needs_its_definition(grade: Grade) -> None:
     assert grade("0 insert into t (a, id, v) values ('x', 1, 10) | 1 select * from t => [[\"x\", 1, 10]]") == "line 1"
 

@@ -1,0 +1,57 @@
+"""Finds texts that the checker tells apart, but that the engine may take for equal, such as 'Ann' and 'ann'."""
+
+import re
+import unicodedata
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from splitbrain.errors import HistoryError
+
+from .execution import Execution
+from .query import SELECT
+from .statement import RESET, SETTING, Blame, Statement
+
+_INEXACT: Final = re.compile(r"(?i)\bcitext\b|collat(?:e|ion\w*)\b(?!\W*(?:to\W+)?(?:c|posix|binary|\w+_bin)\b)")
+
+
+def has_collation(statements: Sequence[Statement]) -> bool:
+    """Whether the setup names a collation that may take different texts for equal."""
+    return any(_INEXACT.search(each.text) for each in statements if each.kind in (SETTING, RESET))
+
+
+def require_exact_comparisons(executions: Sequence[Execution], blame: Blame, *, is_collated: bool) -> None:
+    """Raises HistoryError for a condition whose text differs from a written one only in case, accents or padding.
+
+    Without a collation in the log, the engine may still have one, as MariaDB does by default. That shows only if a
+    statement finds rows by a text that nobody wrote.
+    """
+    compared = [
+        (each, name, text)
+        for each in executions
+        if is_collated or each.rows or each.answer.count
+        for place, name in each.query.where.compared.items()
+        if isinstance(text := each.constants[place], str)
+    ]
+    spellings: dict[tuple[str, str], set[str]] = {}
+    for name, text in {*_written_texts(executions, blame)} if compared else ():
+        spellings.setdefault((name, _folded(text)), set()).add(text)
+    for each, name, text in compared:
+        written = spellings.get((name, _folded(text)), set())
+        if (others := written - {text}) and (is_collated or text not in written):
+            blame.statement = each.statement
+            advice = "spell each text in one way"
+            raise HistoryError(f"the collation of the column {name} may take {text!r} for {min(others)!r}: {advice}")
+
+
+def _written_texts(executions: Sequence[Execution], blame: Blame) -> Iterator[tuple[str, str]]:
+    for each in executions:
+        if each.query.verb != SELECT:
+            blame.statement = each.statement
+            for row in each.inserted() if each.query.inserted else [each.assigned()]:
+                yield from ((name, value) for name, value in row.items() if isinstance(value, str))
+
+
+def _folded(text: str) -> str:
+    if not text.isascii():
+        text = "".join(each for each in unicodedata.normalize("NFKD", text) if not unicodedata.combining(each))
+    return text.casefold().rstrip(" ")

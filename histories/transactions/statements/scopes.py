@@ -1,0 +1,52 @@
+"""One name may stand for several tables, because each session has its own schema and its own temporary tables."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from splitbrain.errors import HistoryError
+
+from ...operation import Value
+from .execution import Execution
+from .sql import without_comments
+from .sql_parser import definition_of
+from .statement import RESET, SETTING, Blame, Statement
+
+_CHOICE: Final = re.compile(r"(?i)\s*(?:use\b|set\s+(?:\w+\s+)?(?:search_path|schema|database)\s*(?:=|to\b))\W*(\w+)")
+_TEMPORARY: Final = re.compile(r"(?i)\s*create\s[\w\s]*?\btemp(?:orary)?\s+table\b")
+
+
+def require_one_scope(
+    statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: Blame
+) -> None:
+    """Raises HistoryError if the statements with one table's name may have used different tables.
+
+    A session that chooses no schema has that of its connection. This counts as the schema of the other sessions,
+    unless the log creates two tables of the name.
+    """
+    settings = (each for each in statements if each.kind in (SETTING, RESET))
+    texts = {id(each): without_comments(each.text) for each in settings}
+    if not any(_CHOICE.match(text) or _TEMPORARY.match(text) for text in texts.values()):
+        return
+    tables = {id(each.statement): name for name, own in by_table.items() if "." not in name for each in own}
+    schemas: dict[Value, str] = {}
+    temporary: set[tuple[Value, str]] = set()
+    created: Counter[str] = Counter()
+    scopes: dict[str, set[object]] = defaultdict(set)
+    for each in statements:
+        text = texts.get(id(each), "")
+        if choice := _CHOICE.match(text):
+            schemas[each.session] = choice[1].lower()
+        elif text and (definition := definition_of(text)):
+            created[definition.table.rpartition(".")[2]] += 1
+            if _TEMPORARY.match(text):
+                temporary.add((each.session, definition.table))
+        elif name := tables.get(id(each)):
+            is_temporary = (each.session, name) in temporary
+            scopes[name].add(("temporary", each.session) if is_temporary else schemas.get(each.session))
+            if len(scopes[name] if created[name] > 1 else scopes[name] - {None}) > 1:
+                blame.statement = each
+                why = "it is temporary" if is_temporary else "the schema or the session differs"
+                advice = "give each table a name of its own"
+                raise HistoryError(f"{name} may be another table here than in earlier statements, as {why}: {advice}")
