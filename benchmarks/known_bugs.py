@@ -1,12 +1,15 @@
-"""How soon the default faults find known bugs of real servers, simulated and in real time.
+"""How soon the default faults find known bugs of real servers: simulated, in real time, and with the aimed search.
 
-    python benchmarks/known_bugs.py FOLDER [--limit 100] [--world simulated|local] [BUG...]
+    python benchmarks/known_bugs.py FOLDER [--limit 100] [--world simulated|local|aimed] [--seed 1] [BUG...]
 
 `known_bugs.toml` has the bugs. Each runs with the seeds 1, 2, … until a run shows its symptom, or its CPU seconds are
 used up. These are the seconds of whole runs and of all processes, the servers included.
 
 The servers are installed in FOLDER/servers; if one is missing, a line says how to install it. Each run adds a line to
 FOLDER/results.jsonl, so the same command goes on after an interrupt. Runs in real time are kept in FOLDER/runs.
+
+`aimed` searches as `splitbrain run --until-failure` does, with every second run aimed. Its seconds include the repeats
+that find the place of a failure. An aimed search that was interrupted begins anew.
 """
 
 import ctypes
@@ -16,22 +19,26 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import click
 import msgspec
 import symptoms
 
-from splitbrain import Test, run
+from splitbrain import RunResult, Test, run
+from splitbrain.bench.campaign.aimed_jobs import AimedJobs
+from splitbrain.bench.campaign.job import Job, carry_out
+from splitbrain.bench.campaign.plan import Plan
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.worlds.databases.programs import versions
-from splitbrain.errors import SplitbrainError, UsageError
+from splitbrain.errors import ContractError, SplitbrainError, UsageError
 from splitbrain.reports.cause import cause
 from splitbrain.support.processor_time import processor_time
 from splitbrain.systems.database import programs_of
 
 HERE = Path(__file__).resolve().parent
-WORLDS = {"simulated": "simulated", "local": "in real time"}
+WORLDS = {"simulated": "simulated", "local": "in real time", "aimed": "aimed and drawn"}
 FOUND, NOT_FINISHED = "**found**", "not finished"
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -65,7 +72,7 @@ class Server(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         assert database is not None
         program = {self.program: programs_of(database)[self.program]}
         found = versions(program, self.binaries(home))[self.program]
-        if f"{self.version} " not in f"{found} ":  # The space tells 3.5.1 from 3.5.16.
+        if self.version and f"{self.version} " not in f"{found} ":  # The space tells 3.5.1 from 3.5.16.
             raise UsageError(f"the server gives its version as {found!r}. Remove {home}, and install it: {install}")
 
 
@@ -121,7 +128,7 @@ def attempts(bug: KnownBug, world: str, folder: Path) -> list[Attempt]:
     return [each for each in stored if (each.bug, each.world) == (bug.name, world)]
 
 
-def search(bug: KnownBug, server: Server, world: str, folder: Path, limit: float) -> Iterator[Attempt]:
+def search(bug: KnownBug, server: Server, world: str, folder: Path, limit: float, seed: int = 1) -> Iterator[Attempt]:
     """Run the next seeds, until the bug is found or the CPU seconds are used up.
 
     Raises SplitbrainError if the server is not installed, or cannot run in this world.
@@ -129,12 +136,36 @@ def search(bug: KnownBug, server: Server, world: str, folder: Path, limit: float
     home = home_of(bug.server, folder)
     server.require(home)
     made = attempts(bug, world, folder)
+    if world == "aimed" and outcome(made, limit) == NOT_FINISHED:
+        test = Test(server.tested, world="simulated", seed=seed, binaries=server.binaries(home), **bug.test)
+        made = aimed_search(bug, test, limit)
+        store(made, folder)
+        yield from made
     while outcome(made, limit) == NOT_FINISHED:
-        test = Test(server.tested, world=world, seed=len(made) + 1, binaries=server.binaries(home), **bug.test)
+        test = Test(server.tested, world=world, seed=seed + len(made), binaries=server.binaries(home), **bug.test)
         made.append(attempt(bug, test, folder))
-        with (folder / "results.jsonl").open("ab") as results:
-            results.write(msgspec.json.encode(made[-1]) + b"\n")
+        store(made[-1:], folder)
         yield made[-1]
+
+
+def store(made: Sequence[Attempt], folder: Path) -> None:
+    with (folder / "results.jsonl").open("ab") as results:
+        results.write(msgspec.json.Encoder().encode_lines(made))
+
+
+def aimed_search(bug: KnownBug, test: Test, limit: float) -> list[Attempt]:
+    """A whole search, which knows nothing of earlier ones."""
+    plan, made = Plan(tests=(Job(test=test),)), list[Attempt]()
+    with TemporaryDirectory() as runs:
+        jobs = AimedJobs(plan.tests, Path(runs))
+        while outcome(made, limit) == NOT_FINISHED:
+            before, results = cpu_seconds(), list[RunResult]()
+            row = carry_out(jobs.aimed(plan.job(len(made))), tell=results.append)
+            if not results:
+                raise ContractError(row.sentence)
+            jobs.tell(row)
+            made.append(attempt_of(bug, "aimed", results[0], cpu_seconds() - before))
+    return made
 
 
 def attempt(bug: KnownBug, test: Test, folder: Path) -> Attempt:
@@ -143,13 +174,17 @@ def attempt(bug: KnownBug, test: Test, folder: Path) -> Attempt:
     directory = folder / "runs" / f"{bug.name}-{test.seed}" if test.world == "local" else None
     before = cpu_seconds()
     result = run(test, directory)
+    return attempt_of(bug, test.world, result, cpu_seconds() - before)
+
+
+def attempt_of(bug: KnownBug, world: str, result: RunResult, cpu: float) -> Attempt:
     if result.interrupted or result.grade == "interrupted":
         raise KeyboardInterrupt
     return Attempt(
         bug=bug.name,
-        world=test.world,
-        seed=test.seed,
-        cpu=cpu_seconds() - before,
+        world=world,
+        seed=result.test.seed,
+        cpu=cpu,
         shows_bug=getattr(symptoms, bug.symptom)(result),
         grade=result.grade,
         cause=cause(result),
@@ -201,7 +236,7 @@ def flags(bug: KnownBug) -> str:
 
 def table(bugs: Sequence[KnownBug], folder: Path, limit: float) -> Iterator[str]:
     yield f"| bug | server | what happens | test | {' | '.join(WORLDS.values())} |"
-    yield "|---|---|---|---|---|---|"
+    yield "|---" * (4 + len(WORLDS)) + "|"
     for bug in bugs:
         cells = " | ".join(cell(attempts(bug, world, folder), limit) for world in WORLDS)
         yield f"| [{bug.name}]({bug.source}) | {bug.server} | {bug.what} | `{flags(bug)}` | {cells} |"
@@ -215,9 +250,10 @@ def table(bugs: Sequence[KnownBug], folder: Path, limit: float) -> Iterator[str]
 @click.command(help=__doc__)
 @click.option("--limit", default=100.0, help="CPU seconds for each bug in each world.")
 @click.option("--world", "only", type=click.Choice(list(WORLDS)), help="Run only in this world.")
+@click.option("--seed", default=1, help="The first seed. A search with other seeds needs another FOLDER.")
 @click.argument("folder", type=click.Path(file_okay=False, resolve_path=True, path_type=Path))
 @click.argument("names", nargs=-1)
-def main(limit: float, only: str | None, folder: Path, names: tuple[str, ...]) -> None:
+def main(limit: float, only: str | None, seed: int, folder: Path, names: tuple[str, ...]) -> None:
     known = benchmark()
     if unknown := sorted({*names} - {bug.name for bug in known.bugs}):
         raise click.UsageError(f"there is no bug {unknown[0]}: there are {', '.join(bug.name for bug in known.bugs)}")
@@ -226,7 +262,7 @@ def main(limit: float, only: str | None, folder: Path, names: tuple[str, ...]) -
     for bug in bugs:
         try:
             for world in [only] if only else WORLDS:
-                for each in search(bug, known.servers[bug.server], world, folder, limit):
+                for each in search(bug, known.servers[bug.server], world, folder, limit, seed):
                     click.echo(each, err=True)
         except SplitbrainError as error:
             click.echo(f"{bug.name}: {error}", err=True)

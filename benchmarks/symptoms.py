@@ -62,6 +62,29 @@ def missed_insert(run: RunResult) -> bool:
     return any(_found_no_row(transaction) for cycle in cycles for transaction in cycle.operations)
 
 
+def empty_log(run: RunResult) -> bool:
+    """ZooKeeper ends while it reads the header of a log."""
+    return _crashed_with(run, "EOFException")
+
+
+def epoch_behind_snapshot(run: RunResult) -> bool:
+    return _crashed_with(run, "is older than the last zxid", "currentEpoch.tmp")
+
+
+def segments_overlap(run: RunResult) -> bool:
+    """dqlite finds both the truncated segment and the old one."""
+    return _crashed_with(run, "unexpected closed segment")
+
+
+def unserved_after_power_failure(run: RunResult) -> bool:
+    """No server has crashed, and yet clients are never served again."""
+    return run.found_by == ("liveness",) and bool(_periods(run, "power"))
+
+
+def _crashed_with(run: RunResult, *texts: str) -> bool:
+    return any(text in crash.sentence for crash in run.record.crashes for text in texts if not crash.excuse)
+
+
 def _evidence(run: RunResult, *anomalies: str) -> list[Evidence]:
     """The evidence of these anomalies, or all evidence if none is named."""
     evidence = [each for verdict in run.verdicts for each in verdict.evidence]

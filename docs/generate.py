@@ -37,7 +37,7 @@ DEFAULT_IN_HELP = re.compile(r"\s*\[default: (.*)\]")
 
 IN_FULL = {
     "Run and check": ("run", "verify", "seeds", "check", "load"),
-    "Describe a test": ("Test", "Request", "Fault", "Trigger", "Plan", "Outline"),
+    "Describe a test": ("Test", "Request", "Fault", "Trigger", "Plan", "Outline", "Aim"),
     "Declare a system": ("service", "external", "Tolerance", "Monitor"),
 }
 """The names that users write most. The other public names are only listed."""
@@ -196,7 +196,9 @@ def _leads() -> bool:
 
 
 def _accepts(fault: str, names: Sequence[str], settings: dict[str, Any]) -> bool:
-    asked = {"faults": "none", "upgrade": "old:new"} if fault == "upgrade" else {"faults": fault}
+    asked: dict[str, Any] = {"faults": "none", "upgrade": "old:new"} if fault == "upgrade" else {"faults": fault}
+    if fault == "idle":  # It is never drawn.
+        asked = {"faults": [splitbrain.Fault(family="idle", at="1s", lasts="1s", delay="1m")]}
     for name in names:
         # The service promises all that a service can. Bundled systems do not, so they may go beyond their tolerance.
         for beyond in (False,) if name == "tested:system" else (False, True):

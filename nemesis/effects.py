@@ -22,6 +22,7 @@ def begin(unit: Unit, now: int) -> Effect:
         downgraded=unit.downgraded,
         detail=detail(unit),
         writes=unit.writes,
+        place=unit.place,
     )
 
 
@@ -54,6 +55,8 @@ def detail(unit: Unit) -> str:
         return ", ".join(f"{name} {amount}" for name, amount in zip(unit.nodes, shown, strict=True))
     if unit.nodes and unit.writes and fault.family in KILLS:
         return f"{' '.join(unit.nodes)} {BETWEEN_WRITES} ({unit.writes})"
+    if fault.family == "idle":
+        return f"{fault.delay / SECOND / 3600:.3g} hours"
     if fault.family == "patient-clients":
         return f"every second client, for {milliseconds(fault.timeout)}" if fault.timeout else "without a timeout"
     if unit.nodes:
@@ -117,4 +120,5 @@ def sentence(effect: Effect) -> str:
         return f"{effect.family}: never fired"
     until = "on" if effect.stopped is None else f"to {effect.stopped / SECOND:.3f} s"
     note = f" ({effect.downgraded})" if effect.downgraded else ""
+    note += f"; {effect.place.server} {effect.place.words}" if effect.place else ""
     return f"{effect.family} {effect.detail} from {effect.started / SECOND:.3f} s {until}: {effect.done}{note}"

@@ -13,7 +13,7 @@ from .selectors import reference_in
 
 Moment = Literal[
     "invoke", "complete", "role", "before_send", "after_send", "deliver", "sync_start", "sync_done", "start", "stop",
-    "writes", "served", "outage", "failover", "return",
+    "writes", "served", "outage", "failover", "return", "point",
 ]  # fmt: skip
 
 OF_OUTAGE: Final = ("outage", "failover", "return")
@@ -33,7 +33,7 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
 
     Args:
         moment: The kind of event, such as `invoke`, `role`, `after_send` or `sync_done`.
-        type: Counts only events of this operation, role or message class. Empty counts all.
+        type: Counts only events of this operation, role, message class or site. Empty counts all.
         n: The trigger fires at the n-th matching event.
         after: Events before this time do not count.
         node: Counts only events at these nodes: names joined by commas, `primaries` (a server that leads at that
@@ -80,10 +80,10 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
             `servers`; empty means all traffic. For faults of clocks, `ahead` or `behind`; empty means either.
         rate: The probability for each message or packet. For `clock.drift`, the largest error (0.01 is one percent).
             For `cpu.slow`, the share of time in which a server is stopped. For `links.hold`, the share of connections
-            (0 means all).
+            (0 means all). For `power` in the simulator, 1 loses all unsynced data.
         delay: The largest extra delay of a message or its duplicate, or the delay of packets. For `clock.jump`, the
             largest jump. For `clients.timeout`, the timeout. For `power`, how long the disk stalls before the server
-            stops.
+            stops. For `idle`, the time that is skipped.
         jitter: How much the delay of packets varies, in both directions.
         bandwidth: Bytes per second. For `links.hold`, the speed at which held data is released (0 means at once).
         type: Limits a fault of messages to one message class. For `admin`, the name of the operation; empty chooses
@@ -201,6 +201,19 @@ def _convert(part: Fault | Trigger, names: tuple[str, ...]) -> None:
             force_setattr(part, name, length_of(name, given))
 
 
+class Place(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+    """The point of a server's work at which a fault began (sites.py)."""
+
+    server: str
+    site: str
+    operation: str
+    """The call that did not happen, as in `remove snap/#.db`."""
+    words: str
+    """For example: after it created `log.7`, and before it wrote to `log.7`."""
+    in_recovery: bool
+    """Whether the server was starting."""
+
+
 class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """A fault with its resolved targets, as it was carried out.
 
@@ -223,6 +236,7 @@ class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     input: Value = None
     writes: str = ""
     """The sequence of writes in which the fault's trigger fired."""
+    place: Place | None = None
 
 
 class Effect(msgspec.Struct, kw_only=True, gc=False):
@@ -234,7 +248,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     count 0 had no effect. `detail` names the targets in one phrase. `packets` says that packets were counted instead of
     messages. `moot` says that there was nothing that it could have had an effect on. `seen` has the symptoms in
     words, where a fault is known only by them; `count` is then the number of servers that showed one.
-    `writes` names the sequence of writes that a kill has cut short.
+    `writes` names the sequence of writes that a kill has cut short, and `place` the point at which a fault began.
     """
 
     unit: int
@@ -249,6 +263,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     moot: bool = False
     seen: str = ""
     writes: str = ""
+    place: Place | None = None
 
     @property
     def done(self) -> str:

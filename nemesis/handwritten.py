@@ -34,10 +34,11 @@ DELAYED: Sequence[Family] = (
     "packets.reorder",
     "clients.timeout",
     "power",
+    "idle",
 )
 """Families that must have a `delay`."""
 AMOUNTS: Mapping[str, Sequence[Family]] = {
-    "rate": (*RATED, *SHARES, "links.hold"),
+    "rate": (*RATED, *SHARES, "links.hold", "power"),
     "delay": (*DELAYED, "messages.duplicate"),
     "jitter": ("packets.delay",),
     "bandwidth": ("packets.bandwidth", "links.hold"),
@@ -116,8 +117,8 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
         yield "only a kill or a pause can wait for the moment `served`"
     if fault.until_served and not fault.after_heal:
         yield "only a fault that begins at the moment `served` can end at it"
-    if fault.until is not None and fault.until.moment == "writes":
-        yield "a fault cannot end at the moment `writes`: choose another `until`"
+    if fault.until is not None and fault.until.moment in ("writes", "point"):
+        yield f"a fault cannot end at the moment `{fault.until.moment}`: choose another `until`"
     if fault.until is not None and fault.until.moment in OF_OUTAGE:
         yield f"a fault cannot end at the moment `{fault.until.moment}`: use `stop`, or `role` for a failover"
     if fault.outage and isinstance(fault.at, Trigger) and fault.at.moment in ("outage", "failover"):
@@ -145,6 +146,8 @@ def _amounts(fault: Fault) -> Iterator[str]:
     family = fault.family
     if (family in RATED or (family == "links.hold" and fault.rate)) and not 0 < fault.rate <= 1:
         yield "`rate` must be above 0 and at most 1"
+    if family == "power" and fault.rate not in (0, 1):
+        yield "the `rate` of a power failure is 1, to lose all unsynced data, or is left out"
     if family in SHARES and not 0 < fault.rate < 1:
         yield "`rate` must be above 0 and below 1"
     if fault.delay < 0 or (family in DELAYED and not fault.delay):

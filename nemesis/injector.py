@@ -16,16 +16,19 @@ from splitbrain.histories.operation import Outcome, Value
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
+from .aimer import Aimer
 from .armed import Armed
 from .cluster import PRIMARY_ROLES, Cluster
 from .effects import begin, lost_changes
 from .family import CLOCKS, KILLS, PROCESSES, STORAGE, Family
-from .fault import Effect, Fault, Moment, Trigger, Unit
+from .fault import Effect, Fault, Moment, Place, Trigger, Unit
 from .injection import Listener
 from .levers import Levers, Seen
+from .points import Points
 from .resolve import resolve
 from .selection import tolerates
 from .selectors import reference_in
+from .sites import Point
 
 ADMIN = "admin"
 """The name of the node that carries out administrative operations."""
@@ -74,6 +77,7 @@ class LeverInjector:
         """The moments that the triggers in `armed` wait for. The simulator reports no others, except roles."""
         self.role_changes: list[tuple[int, str, str]] = []
         """Each change of a role that was noticed: the time, the server, and its new role."""
+        self.points = Points()
         self._noted: dict[str, str] = {}
         self._active: dict[int, Unit] = {}
         """The units in force."""
@@ -102,11 +106,12 @@ class LeverInjector:
         self._beyond = beyond_tolerance
         self._by_hand = by_hand
 
-    def inject(self, fault: Fault, trigger: str | None = None, writes: str = "") -> None:
+    def inject(self, fault: Fault, trigger: str | None = None, writes: str = "", place: Place | None = None) -> None:
         """Choose the fault's targets, and begin it. `trigger` is the node at which its trigger fired."""
         with self._time.standstill():
             random = stream(self._seed, "nemesis", str(fault.unit))
             unit = resolve(fault, self._cluster(trigger), self._model, random, beyond_tolerance=self._beyond)
+            unit = replace(unit, place=place) if place and trigger in unit.nodes else unit
             self.begin(replace(unit, writes=writes) if writes and unit.nodes == (trigger,) else unit)
 
     def begin(self, unit: Unit) -> None:
@@ -128,6 +133,12 @@ class LeverInjector:
         assert isinstance(fault.at, Trigger)
         self._await(Armed(fault, fault.at, ends=False))
 
+    def follow(self, aimer: Aimer | None) -> None:
+        """Count the moments of the servers' disks until the heal. The aimer may choose a fault at each point."""
+        self.points.begin(aimer)
+        if aimer is not None:
+            aimer.see(self._seen, self._groups)
+
     def undo(self, unit: int) -> None:
         """Disarm or end a unit. A `crash` never ends."""
         if self._end(unit):
@@ -136,6 +147,7 @@ class LeverInjector:
     def heal(self) -> None:
         """Disarm every trigger, end every unit, and bring back every server that no `crash` has stopped for good."""
         self._keep_armed([])
+        self.points.end()
         self._waiting.clear()
         for number in list(self._active):
             self._end(number)
@@ -173,6 +185,10 @@ class LeverInjector:
             return "corruption"
         tolerance = self._model.tolerance(self._groups.get(name, ""))
         for effect in self.effects.values():
+            if effect.family == "idle":  # A deadline of the server may have run out. That excuses no later end.
+                if self._time.now < (effect.started or 0) + AGAIN:
+                    return effect.family
+                continue
             hit = name in effect.targets and not tolerates(tolerance, effect.family, self._model)
             if hit or self._beyond:
                 return effect.family
@@ -188,6 +204,31 @@ class LeverInjector:
             role = server.believes() if server.up else ""
             if role != self._noted.get(name):
                 self._note(name, role)
+
+    def at_point(self, name: str, point: Point) -> bool:
+        """A traced server is about to take a step. Returns whether it must stop there, because a fault is due."""
+        waiting = [
+            one for one in self.armed if one.trigger.moment == "point" and self._matches(one.trigger, point.site, name)
+        ]
+        fired = self.points.reach(name, point, waiting, self._time.now)
+        if fired is not None and fired not in self.armed:  # The aimer has chosen it just now.
+            self._await(fired)
+        return fired is not None
+
+    def fire_at_disk(self, moment: Moment, type_: str, node: Named) -> bool:
+        """A traced server is at a moment of its disk. Returns whether a trigger has fired."""
+        armed = self.armed[:]
+        if moment != "point":
+            self.points.count(node.name, moment, type_)
+            self.fire(moment, type_, node)
+        elif due := self.points.due.pop(node.name, None):
+            one, point = due
+            is_starting = bool(self._seen[node.name].tries)
+            place = Place(
+                server=node.name, site=point.site, operation=point.operation, words=point.place, in_recovery=is_starting
+            )
+            self._go(one, node.name, place=place)
+        return self.armed != armed
 
     def fire(self, moment: Moment, type_: str, node: Named) -> None:
         """A moment has come at a node: begin or end the faults that waited for it."""
@@ -255,7 +296,7 @@ class LeverInjector:
             if one.trigger.moment == moment and one.trigger.follows == unit:
                 self._go(one, None)
 
-    def _go(self, one: Armed, node: str | None, writes: str = "") -> None:
+    def _go(self, one: Armed, node: str | None, writes: str = "", place: Place | None = None) -> None:
         if one not in self.armed:
             return  # what another one did was its end
         self._keep_armed([other for other in self.armed if other is not one])
@@ -269,7 +310,7 @@ class LeverInjector:
                 # The write must still be blocked when the fault begins.
                 self._levers.writes.block_writes(node, 2 * one.trigger.wait)
         else:
-            self.inject(one.fault, node, writes)
+            self.inject(one.fault, node, writes, place)
 
     def _see_successor(self, outage: Fault, leader: str | None) -> None:
         """A server has begun to lead during an outage."""
@@ -303,7 +344,10 @@ class LeverInjector:
 
     def _carry_out(self, unit: Unit, effect: Effect) -> None:
         fault, links = unit.fault, self._levers.links
-        if fault.family in CLOCKS:
+        if fault.family == "idle":
+            for name in unit.nodes:
+                _needed(self._levers.simulator, fault.family).skip(name, fault.delay)
+        elif fault.family in CLOCKS:
             self._set_clocks(unit)
         elif fault.family in PROCESSES:
             for name in unit.nodes:
@@ -367,6 +411,8 @@ class LeverInjector:
                     effect.downgraded = f"{name} was only killed, since {reason}"
                 elif not self._model.traced and self._promises_torn_writes(name):
                     effect.downgraded = f"no write is torn, since {_NEEDS_SIMULATOR}"
+                if unit.fault.rate and self._levers.simulator:
+                    self._levers.simulator.lose_all(name)
                 self._losing_power.add(name)
                 self._servers.resume(name)
             elif family in KILLS:

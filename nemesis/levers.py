@@ -104,6 +104,16 @@ class Writes(Protocol):
         """Let a server's changes of files wait for so long, as on a busy disk. Its other threads go on."""
 
 
+class Simulator(Protocol):
+    """The further abilities of the tracer."""
+
+    def skip(self, name: str, time: int) -> None:
+        """Set all clocks of a server forwards, as if it had stood still for so long."""
+
+    def lose_all(self, name: str) -> None:
+        """Let the server's next power failure keep none of its unsynced data."""
+
+
 class Admin(Protocol):
     """The client that carries out administrative operations."""
 
@@ -127,6 +137,7 @@ class Levers:
     power: Power | None = None
     disks: Disks | None = None
     writes: Writes | None = None
+    simulator: Simulator | None = None
     admin: Admin | None = None
     sent: Callable[[], Mapping[str, int]] = dict
     """Counts the messages so far by the name of their class."""

@@ -22,7 +22,7 @@ from .draws import log_uniform, weighted
 from .outages import QUICK, SHORTEST
 from .parameters import Parameters
 from .plan import Outline
-from .selection import NONE, SWARM
+from .selection import NONE, is_swarm
 
 STYLES: Final = {"episodes": 3, "slow motion": 1, "outages": 5}
 WITH_SCENARIOS: Final = {"episodes": 3, "slow motion": 1, "scenarios": 8}
@@ -56,7 +56,7 @@ def outline_of(test: Parameters) -> Outline:
         count = max(1, test.operations // PER_SCENARIO)
         return replace(usual, outages=count, scenarios=count, reads_first=True)
     if style == "outages":
-        count, share = random.randint(*OUTAGES), LITTLE if test.faults == SWARM else NAMED
+        count, share = random.randint(*OUTAGES), LITTLE if is_swarm(test.faults) else NAMED
         several = replace(usual, time=test.time + count * scale, outages=count, for_schedule=share)
         stops_writing = random.random() < STOPS_WRITING
         return replace(several, reads_first=True, writes_until=count - 2) if stops_writing else several
@@ -67,7 +67,7 @@ def outline_of(test: Parameters) -> Outline:
 
 def _allows_scenarios(test: Parameters) -> bool:
     """Scenarios choose their own families, and wait for events that only the simulator shows."""
-    if test.version < 4 or test.faults != SWARM or test.servers < 2 or not test.is_inspected:
+    if test.version < 4 or not is_swarm(test.faults) or test.servers < 2 or not test.is_inspected:
         return False
     model = test.model
     return any(tolerance.cut for tolerance in model.groups.values()) and (not model.swarm or "partition" in model.swarm)

@@ -20,7 +20,7 @@ from .plan import Outline, Plan
 from .scenarios import scenarios
 from .schedule import plan as schedule
 from .schedule import upgrades
-from .selection import NONE, SIMULATED, SWARM, demanded, parse
+from .selection import NONE, SIMULATED, demanded, is_swarm, parse
 
 
 def draw_plan(test: Parameters) -> Plan:
@@ -76,14 +76,14 @@ def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
         groups=test.groups,
         duration=duration,
         root=derive(test.seed, "nemesis", "demands"),
-        swarm=test.faults == SWARM,
+        swarm=is_swarm(test.faults),
         overtime=(outline.outages or 0) * MARGIN * outline.scale,
     )
 
 
 def _demanded(test: Parameters) -> Collection[str]:
     """The families and patterns that may be added to the test's schedule, in its world."""
-    if test.faults == SWARM and test.version == 1:
+    if is_swarm(test.faults) and test.version == 1:
         return ()
     names = demanded(test.faults, test.model.among(test.groups), beyond_tolerance=test.beyond_tolerance)
     return [name for name in names if name not in SIMULATED or test.is_inspected]
@@ -95,7 +95,7 @@ def _outages(test: Parameters, outline: Outline, names: Sequence[str], target: T
         return ()
     random = stream(test.seed, "nemesis", "outages")
     if outline.outages is None:
-        drawn = outages(names, target, swarm=test.faults == SWARM, first=first, duration=test.expected, random=random)
+        drawn = outages(names, target, swarm=is_swarm(test.faults), first=first, duration=test.expected, random=random)
     else:
         drawn = slow_outages(names, target, outline.outages, first, random)
     # Further faults delay the failover, for which a given --time has no room. With an `interval`, faults come singly.

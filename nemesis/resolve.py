@@ -63,6 +63,8 @@ def _aim(fault: Fault, cluster: Cluster, model: FaultModel, random: Random, beyo
     limits = None if beyond_tolerance else model
     if fault.until_served:
         return _send_away(fault, cluster, model, random)
+    if fault.family == "idle":
+        return Unit(fault=fault, nodes=tuple(cluster.groups))
     if fault.family in STOPS:
         return _stop(fault, cluster, limits, random)
     if fault.family in CLOCKS:

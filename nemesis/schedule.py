@@ -26,7 +26,7 @@ from .fault import Fault, Moment, Trigger
 from .late_answers import PACE, late_answers
 from .partitions import SHAPES
 from .patterns import DRAW, STOPPING, Stage
-from .selection import DEMANDS, PATTERNS, PLANNER, SWARM, limit, parse
+from .selection import DEMANDS, PATTERNS, PLANNER, is_swarm, limit, parse
 
 SECTION = 10_000 * MILLISECOND
 """About how long a schedule is: a longer run has several, each with parameters, families and patterns of its own."""
@@ -164,11 +164,11 @@ def plan(
     model = model.among(groups)
     names = parse(faults, model, beyond_tolerance=beyond_tolerance)
     names = tuple(name for name in names if name not in DEMANDS)
-    if faults != SWARM and model.foreign and version > 1:
+    if not is_swarm(faults) and model.foreign and version > 1:
         names = tuple(name for name in names if name != "leaders")  # It consists of outages there (outages.py).
     if not names:
         return ()
-    if faults != SWARM and "late-answers" in names and len(groups) < 2:
+    if not is_swarm(faults) and "late-answers" in names and len(groups) < 2:
         raise UsageError("faults: late-answers needs a leader and other servers: use --servers 3 or more")
     expected = int(duration / model.tempo)
     schedules = 1 if model.interval else max(1, round(expected / SECTION))
@@ -180,8 +180,8 @@ def plan(
     start, end = 0, expected if schedules == 1 else int(LONGER * expected)
     while start < end:
         run = changed(run, first=len(planned))
-        if faults == SWARM or version == 1 or start:
-            drawn = _schedule(run, names, faults == SWARM, random)
+        if is_swarm(faults) or version == 1 or start:
+            drawn = _schedule(run, names, is_swarm(faults), random)
         else:
             drawn = _with_each_family(run, names, random)
         planned += [_between(start, start + run.duration, fault) for fault in drawn]

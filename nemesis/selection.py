@@ -31,6 +31,11 @@ PLANNER = 4
 """The version of the planner. Raise it when a seed draws other faults, and keep what the earlier versions draw."""
 
 
+def is_swarm(faults: str) -> bool:
+    """Whether the faults are `swarm`, perhaps with further names, as in `swarm,power`."""
+    return SWARM in (part.strip() for part in faults.split(","))
+
+
 def allowed(model: FaultModel) -> tuple[str, ...]:
     """The families and patterns that the fault model allows on some group of servers, in their order here."""
     groups = model.groups.values()
@@ -52,6 +57,8 @@ def allowed(model: FaultModel) -> tuple[str, ...]:
 
 def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
     """Whether faults of the family may happen to some node of a group at all."""
+    if family == "idle":
+        return False  # It is never drawn, and only a plan or the aimed search can have it.
     if family == "admin":
         return bool(model.admin)
     if family == "clients.timeout":
@@ -119,25 +126,25 @@ def _number(share: Share) -> int:
 def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
     """The families and patterns meant by `swarm`, `none`, or names joined by commas.
 
-    The swarm is all that the model allows, but for BY_NAME. A name may end at a dot: `messages` means all
-    families whose names begin with `messages.`. Raises UsageError for a name that does not exist, and for a family
-    beyond the fault model unless `beyond_tolerance` lifts it.
+    The swarm is all that the model allows, but for BY_NAME. Further names may join it. A name may end at a dot:
+    `messages` means all families whose names begin with `messages.`. Raises UsageError for a name that does not exist,
+    and for a family beyond the fault model unless `beyond_tolerance` lifts it.
     """
     if faults == NONE:
         return ()
     within = _offered(model) if beyond_tolerance else allowed(model)
-    if faults == SWARM:
-        return _swarm(model, within, beyond_tolerance)
-    named = {name for part in faults.split(",") for name in _named(part.strip())}
+    parts = [part.strip() for part in faults.split(",")]
+    named = {name for part in parts if part != SWARM for name in _named(part)}
     asked = tuple(name for name in (*FAMILIES, *PATTERNS) if name in named)
     for refusal in chain(_impossible(asked, model), _unpromised(asked, model, within, beyond_tolerance)):
         raise UsageError(f"faults: {refusal}")
-    return asked
+    swarm = _swarm(model, within, beyond_tolerance) if SWARM in parts else ()
+    return (*swarm, *(name for name in asked if name not in swarm))
 
 
 def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
     """The DEMANDS that are meant by `swarm`, `none`, or names joined by commas. Raises as `parse` does."""
-    if faults != SWARM:
+    if not is_swarm(faults):
         return tuple(name for name in parse(faults, model, beyond_tolerance=beyond_tolerance) if name in DEMANDS)
     names = (name for name in allowed(model) if name in DEMANDS and (name in model.swarm or not model.swarm))
     return tuple(name for name in names if not (beyond_tolerance and name in _PROMISES))
@@ -152,7 +159,7 @@ _PROMISES: Mapping[str, str] = {
 
 def _offered(model: FaultModel) -> tuple[str, ...]:
     """The families and patterns that can be injected at all, also beyond the fault model."""
-    impossible = (*(() if model.admin else ("admin",)), *(LOSSY if model.reliable else ()))
+    impossible = ("idle", *(() if model.admin else ("admin",)), *(LOSSY if model.reliable else ()))
     return tuple(name for name in (*FAMILIES, *PATTERNS) if name not in impossible)
 
 
@@ -176,6 +183,8 @@ def _impossible(asked: Sequence[str], model: FaultModel) -> Iterator[str]:
             f"{', '.join(lossy)}: the system's connections lose and double nothing, as with TCP; "
             "use partition, messages.delay or messages.hold"
         )
+    if "idle" in asked:
+        yield "idle is not drawn: write it into a plan, or let `run --until-failure` use it"
     if "upgrade" in asked:
         yield "upgrade needs two versions: leave it out here, and give --upgrade OLD:NEW"
     if not model.holds and (holding := [name for name in ("late-answers", "links.hold") if name in asked]):

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from .record import RunRecord
-from .summary import TONES, Line, finding_lines, headline, violation_lines
+from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
 from .violation import HANDOUT, Violation
 from .words import clipped, counted, plain
 
@@ -67,15 +67,16 @@ def counterexample(record: RunRecord, violation: Violation, room: int, rows: Row
     """
     first, *evidence = violation_lines(violation)
     findings = [line for line in finding_lines(record) if violation.sentence not in line.text][:1]
+    place = list(place_lines(record))
     story = [Line(f"  {text}") for text in record.story.lines()] if record.story else []
     count = len(record.story.sentences) if record.story else 0
     steps, notes = story[:count], story[count:]
 
     def choices() -> Iterator[list[Line]]:
         for kept in range(min(len(evidence), room), -1, -1):
-            yield [first, *_last(evidence, kept, "line"), *findings, *_story([*steps, *notes])]
+            yield [first, *_last(evidence, kept, "line"), *findings, *place, *_story([*steps, *notes])]
         for kept in range(count, -1, -1):
-            yield [first, *_story(_last(steps, kept, "step"))]
+            yield [first, *place, *_story(_last(steps, kept, "step"))]
 
     shortest = [Line(clipped(first.text, 300), first.tone)]
     return next((lines for lines in choices() if sum(map(rows, lines)) <= room), shortest)

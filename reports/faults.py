@@ -41,6 +41,7 @@ _BEGINS: Final = {
     "clients.timeout": "Clients begin to give up early",
     "old-messages": "The network begins to repeat old messages",
     "patient-clients": "Clients begin to wait for each answer",
+    "idle": "Time is skipped on all servers",
     "admin": "An administrative operation begins",
 }
 

@@ -82,7 +82,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     thread p % clients; 0 where that is not known. `beyond` says what a history that is not linearizable still is.
     `waited` is for how long faults had to wait until clients were served again. `story` says what led to a violation,
     where that is known. `tested` is None in runs that were stored without it. `objection` is the grade that the run
-    has even if every answer is right, with its reason. `assertions` are those that the servers wrote.
+    has even if every answer is right, with its reason. `assertions` are those that the servers wrote. `place`
+    says at which point of its work a server had to be stopped for the failure, if that is known.
     """
 
     grade: Grade
@@ -106,6 +107,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     tested: Tested | None = None
     objection: tuple[Grade, str] | None = None
     assertions: tuple[Assertion, ...] = ()
+    place: str = ""
 
     @property
     def faults_begun(self) -> int:

@@ -69,12 +69,18 @@ def details(
         *_verdicts(record, verdicts),
         *finding_lines(record),
         *_liveness(record),
+        *place_lines(record if smallest is None else smallest.record),
         *_operations(history),
         *_faults(record, history),
         *(Line(f"warning: {plain(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
         *(story_lines(record) if smallest is None else _smallest(smallest, record.size(len(history)))),
         *_again(record if smallest is None else record.before_shrinking()),
     )
+
+
+def place_lines(record: "RunRecord") -> Iterator[Line]:
+    if record.place:
+        yield Line(f"The place: {plain(record.place, 1_000)}.", "strong")
 
 
 def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:

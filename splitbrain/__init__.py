@@ -67,6 +67,7 @@ if TYPE_CHECKING:
     from .nemesis.fault import Fault as Fault
     from .nemesis.fault import Trigger as Trigger
     from .nemesis.fault import Unit as Unit
+    from .nemesis.plan import Aim as Aim
     from .nemesis.plan import Outline as Outline
     from .nemesis.plan import Plan as Plan
     from .reports.record import RunRecord as RunRecord
@@ -116,7 +117,7 @@ _MODULES = {
     "histories.operation": ("Operation", "Outcome", "Value"),
     "histories.store": ("load", "save"),
     "nemesis.fault": ("Effect", "Fault", "Trigger", "Unit"),
-    "nemesis.plan": ("Outline", "Plan"),
+    "nemesis.plan": ("Aim", "Outline", "Plan"),
     "reports.record": ("RunRecord",),
     "support.units": ("SECOND",),
     "systems.database": ("Connection", "Database", "Group", "Program", "Refused", "Site", "Unknown"),
@@ -129,6 +130,7 @@ _HOME = {name: module for module, names in _MODULES.items() for name in names}
 
 _LATER = {
     "ANY",
+    "Aim",
     "SECOND",
     "minority",
     "Group",

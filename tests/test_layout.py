@@ -29,7 +29,7 @@ ORDERS = {
             "keeper",
             "run",
         ),
-        *("shrinking", "exploring", "campaign", "labs", "suites", "serving", "cli"),
+        *("shrinking", "aiming", "exploring", "campaign", "labs", "suites", "serving", "cli"),
     ),
     "bench.worlds": (
         *("actions", "traceback_lines", "crash", "loops", "world", "provenance", "abilities", "kind"),

@@ -9,6 +9,7 @@ import splitbrain
 
 NAMES = [
     "ANY",
+    "Aim",
     "Broken",
     "Budget",
     "Bug",
@@ -88,6 +89,7 @@ NAMES = [
 
 LATER = {
     "ANY",
+    "Aim",
     "Group",
     "SECOND",
     "minority",

@@ -113,6 +113,8 @@ def belongs_to(part: Part, others: Sequence[Part]) -> bool:
     """
     if _must_agree(part.group) != _must_agree(others[0].group):
         return False
+    if part.group.symptom.place:
+        return True  # They have the same place.
     if part.explanation.needs is None:
         return any(_show_same_anomaly(part, other) for other in others)
     return _end_alike(part, others[0])
@@ -128,7 +130,7 @@ def _finder(group: Group) -> str:
 
 
 def _must_agree(group: Group) -> tuple[object, ...]:
-    return group.symptom.system, group.symptom.bug, group.known, group.failed
+    return group.symptom.system, group.symptom.bug, group.symptom.place, group.known, group.failed
 
 
 def _end_alike(one: Part, other: Part) -> bool:

@@ -55,7 +55,11 @@ class Keeping:
         first, repeated, others = list[Job](), list[Job](), list[Job]()
         anomalies = set()
         for group in self.tally.sorted():
-            anomaly = (group.symptom.system, group.symptom.bug, anomaly_of(group) or group.symptom.cause)
+            anomaly = (
+                group.symptom.system,
+                group.symptom.bug,
+                group.symptom.place or anomaly_of(group) or group.symptom.cause,
+            )
             simplest, *rest = group.examples
             (repeated if anomaly in anomalies else first).extend(self._job(simplest, shrink=group.failed))
             anomalies.add(anomaly)
@@ -74,7 +78,7 @@ class Keeping:
 
     def _job(self, row: Row, *, shrink: bool) -> Iterator[Job]:
         """The job that keeps a run, unless that is done. A run in real time was kept while it ran."""
-        where, job = place_of(self.directory, self.plan, row), self.plan.job(row.number)
+        where, job = place_of(self.directory, self.plan, row), self.plan.job_of(row)
         seconds = self.shrink_seconds if shrink and not (where / SMALLEST / REPORT).exists() else 0.0
         if not job.alone and (seconds or not (where / REPORT).exists()):
             yield replace(job, directory=str(where), coverage=False, shrink_seconds=seconds)
@@ -84,7 +88,7 @@ def place_of(directory: Path, plan: Plan, row: Row) -> Path:
     """Where the run is kept, if it is."""
     if row.directory:
         return directory / row.directory
-    return place(directory.parent, directory.name, plan.job(row.number).test)
+    return place(directory.parent, directory.name, plan.job_of(row).test)
 
 
 def put_in_place(directory: Path, plan: Plan, row: Row) -> None:

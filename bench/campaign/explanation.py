@@ -37,7 +37,17 @@ class Explanation:
     @property
     def command(self) -> str:
         """The command that repeats the run of which the story is told."""
-        return replay_command(self.report.parent / SMALLEST) if self.report and self.is_shrunk else self.row.command
+        return replay_command(self.report.parent / SMALLEST) if self.report and self.is_shrunk else self.first_command
+
+    @property
+    def first_command(self) -> str:
+        """The command that repeats the run before shrinking. An aimed run is known by the plan in its directory."""
+        return replay_command(self.report.parent) if self.report and self.row.plan else self.row.command
+
+    @property
+    def place(self) -> str:
+        """Where a server had to be stopped for the failure; "" if that is not known."""
+        return (self.results.record.place if self.results else "") or self.row.place
 
     @property
     def finding(self) -> Finding | None:

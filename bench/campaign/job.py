@@ -2,17 +2,22 @@
 
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from math import inf
+from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError
 from splitbrain.reports.cause import alike, cause
+from splitbrain.reports.sites import RunSites
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 
-from ..definition.test import Test
+from ..aiming.run_sites import sites_of
+from ..definition.test import Test, run_id
 from ..driving.replay_command import command
 from ..run import Progress, RunResult, run
 from ..worlds.choice import kind_of_test
@@ -25,7 +30,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     It is kept in `directory`, if one is given; a simulated run only if it does not pass, unless `keep_valid`. The
     others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
     With `coverage`, its row has the arcs that the system's code took. A kept run that fails is shrunk for at most
-    `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`.
+    `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`. With `blames`, an
+    aimed run that fails is replaced by the simplest one that does so too.
     """
 
     number: int = 0
@@ -38,6 +44,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     budget: tuple[float | None, int | None, int | None] = (None, None, None)
     shrink_seconds: float = 0.0
     wall_seconds: float | None = None
+    blames: bool = False
 
     @property
     def alone(self) -> bool:
@@ -59,35 +66,61 @@ def carry_out(
     arcs: Arcs = {}
     with traced(job.test, arcs):
         row = _timed(job, progress, tell)
-    return msgspec.structs.replace(row, arcs=arcs)
+    return replace(row, arcs=arcs)
 
 
 def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable[[RunResult], None] | None) -> Row:
     started, begun, cpu = time.time(), time.monotonic(), processor_time()
     try:
-        result = run(
-            job.test,
-            job.directory,
-            progress,
-            Budget(*job.budget),
-            job.pcap,
-            keep_valid=job.keep_valid,
-            keep_data=job.keep_data,
-        )
+        result, sites = _aimed_run(job, progress) if job.blames else _run(job, progress)
     except ContractError as error:
         row = without_result(job, NOT_STARTED, str(error))
     else:
-        row = _row(job, result)
+        row = _row(job, result, sites)
         if tell is not None:
             tell(result)
         if job.shrink_seconds:
             _shrink(job, result, time.monotonic() - begun)
-    return msgspec.structs.replace(
+    return replace(
         row,
         started=round(started, 3),
         seconds=round(time.monotonic() - begun, 4),
         cpu=round(processor_time() - cpu, 4),
     )
+
+
+def _run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[RunResult, RunSites | None]:
+    result = run(
+        job.test,
+        job.directory,
+        progress,
+        Budget(*job.budget),
+        job.pcap,
+        keep_valid=job.keep_valid,
+        keep_data=job.keep_data,
+    )
+    return result, sites_of(result)
+
+
+def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[RunResult, RunSites | None]:
+    """The sites are those of the first run, and the result is that of the run which is blamed, and kept."""
+    from ..aiming.blame import Blamed, blame  # Most jobs do without it.
+
+    def repeat(test: Test) -> RunResult:
+        return run(test, None, progress, Budget(*job.budget))
+
+    first = repeat(job.test)
+    found = Blamed(first)
+    if first.found_by:
+        with suppress(KeyboardInterrupt):  # The verdict holds.
+            found = blame(first, repeat)
+    result = found.result
+    if job.directory is not None and result.grade not in ("valid", "interrupted"):
+        wanted = Path(job.directory).with_name(run_id(result.test))
+        result, _ = _run(replace(job, test=result.test, directory=str(wanted)), progress)
+    sites = sites_of(first) or RunSites()
+    blamed = () if result.plan.aim is None else result.plan.aim.blamed
+    return result, replace(sites, blamed=blamed, minds_idle=sites.minds_idle or found.minds_idle)
 
 
 def _shrink(job: Job, result: RunResult, seconds_to_keep: float) -> None:
@@ -116,6 +149,7 @@ def without_result(job: Job, grade: str, sentence: str) -> Row:
         cause=f"{grade}: {alike(sentence)}",
         sentence=sentence,
         command=command(test),
+        plan=test.plan,
     )
 
 
@@ -124,10 +158,10 @@ def broken(job: Job, error: Exception) -> Row:
     return without_result(job, ERROR, f"{type(error).__name__}: {error} ({line_of(error)})")
 
 
-def _row(job: Job, result: RunResult) -> Row:
+def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
     record = result.record
     passed = record.grade == "valid"
-    return msgspec.structs.replace(
+    return replace(
         without_result(job, record.grade, record.sentence),
         cause=cause(result),
         found_by=result.found_by,
@@ -139,4 +173,6 @@ def _row(job: Job, result: RunResult) -> Row:
         tested=record.tested,
         assertions=record.assertions,
         run_warnings=record.warnings,
+        sites=sites,
+        plan=None if passed else result.test.plan,
     )

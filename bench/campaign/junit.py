@@ -63,6 +63,6 @@ def _example(cause: Cause) -> Iterator[str]:
         yield from (line.text for line in violation_lines(shown.results.violation))
     if shown.story is not None:
         yield from shown.story.lines()
-    yield shown.row.command + (" # before shrinking" if shown.is_shrunk else "")
+    yield shown.first_command + (" # before shrinking" if shown.is_shrunk else "")
     if shown.report is not None:
         yield f"Report: {shown.report}"

@@ -34,18 +34,19 @@ def work_off(
     tell: Callable[[Row], None],
     more: Callable[[], bool],
     adjust: Callable[[Job], Job] = lambda job: job,
+    is_ready: Callable[[Job], bool] = lambda _: True,
 ) -> None:
     """Run the tests in their order, as many at once as the executor takes, and tell of each when it is over.
 
     `more` is asked now and then: once it says no, no further test begins. Those that run are waited for.
-    `adjust` may change a job in the moment in which it begins.
+    `adjust` may change a job in the moment in which it begins. A job waits for others until it `is_ready`.
     """
     left = iter(jobs)
     job = next(left, None)
     while job is not None or executor.busy:
         if not more():
             job = None
-        while job is not None and executor.takes(job):
+        while job is not None and executor.takes(job) and (is_ready(job) or not executor.busy):
             executor.begin(adjust(job))
             job = next(left, None)
         if executor.busy:

@@ -35,7 +35,7 @@ def markdown(name: str, triage: Triage) -> str:
         tests = f" (with {_cell(options_of(cause))})" if any(kind.options for kind in cause.kinds) else ""
         lines += ["", f"**{cause.count:,} × {_cell(cause.full_name)}**{tests}{said}", "", _cell(shown.sentence)]
         lines += ["", f"Faults needed: {_escaped(needs(cause))}"] if cause.failed else []
-        lines += ["", f"    {printable(shown.row.command)}"]
+        lines += ["", f"    {printable(shown.first_command)}"]
     for each in triage.absent:
         lines += ["", f"{each.status.capitalize()}: {_cell(each.cause.full_name)}. {absence(each)}"]
     return "\n".join(lines) + "\n"

@@ -12,6 +12,7 @@ from splitbrain.reports.words import duration, variant
 from ..definition import arguments
 from ..definition.test import OPTIONS, Test
 from .job import Job
+from .row import Row
 
 SHOWN: Final = ("system", "workload", "faults", "bug", "options")
 """The fields of a test that a campaign's table always shows."""
@@ -49,6 +50,11 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         more, place = divmod(number, len(self.tests))
         job = self.tests[place]
         return replace(job, number=number, test=replace(job.test, seed=job.test.seed + more))
+
+    def job_of(self, row: Row) -> Job:
+        """The job that repeats the run of a row."""
+        job = self.job(row.number)
+        return job if row.plan is None else replace(job, test=replace(job.test, plan=row.plan))
 
     def left(self, done: Container[int]) -> Iterator[Job]:
         """The tests that are still to be run."""

@@ -4,8 +4,10 @@ from typing import Final, TypeAlias
 
 import msgspec
 
+from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.assertions import Assertion
 from splitbrain.reports.record import Grade
+from splitbrain.reports.sites import RunSites
 from splitbrain.reports.tested import Tested
 
 from ..exits import BAD_INPUT, OWN_ERROR, of_grade
@@ -37,7 +39,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     `directory` is where it was kept, "" if it was not. `warnings` says which files could not be written.
     `tested` is None if the test came to no result, or was stored without it. `arcs` is None unless coverage
     was measured; a stored row has only those that no earlier row of its system has. `run_warnings` are the warnings
-    that the run alone would have printed.
+    that the run alone would have printed. `sites` are those of simulated servers. `plan` is that of an aimed run that
+    did not pass, because its seed alone does not repeat it.
     """
 
     version: int = VERSION
@@ -67,11 +70,18 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     arcs: Arcs | None = None
     assertions: tuple[Assertion, ...] = ()
     run_warnings: tuple[str, ...] = ()
+    sites: RunSites | None = None
+    plan: Plan | None = None
 
     @property
     def exit_code(self) -> int:
         """That of the test alone."""
         return {NOT_STARTED: BAD_INPUT, ERROR: OWN_ERROR}.get(self.grade) or of_grade(self.grade)
+
+    @property
+    def place(self) -> str:
+        """The sites that the failure needs; "" if it needs none, or they are not known."""
+        return "" if self.sites is None else ", then ".join(self.sites.blamed)
 
     @property
     def passed(self) -> bool:

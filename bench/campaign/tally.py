@@ -8,9 +8,12 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from splitbrain.reports.assertions import Share, Shares
 from splitbrain.reports.branches import Branches
 from splitbrain.reports.cause import name_of, title
+from splitbrain.reports.sites import RunSites, SiteCoverage
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import variant
 
@@ -37,6 +40,7 @@ class Symptom(NamedTuple):
     system: str
     bug: str | None
     cause: str
+    place: str = ""
 
     @property
     def wordings(self) -> tuple["Symptom", ...]:
@@ -121,6 +125,8 @@ class Tally:
         """The sum of what the runs of each system have tested."""
         self.warned: dict[str, tuple[int, Row]] = {}
         """For each system, how many runs passed with a warning, and the first of them in the plan."""
+        self.sites: dict[str, SiteCoverage] = {}
+        """For each simulated server, the sites of its runs."""
         self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
         self._shares: dict[str, Shares] = {}
         self._keep = max(1, keep)
@@ -140,6 +146,8 @@ class Tally:
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
             self._shares.setdefault(row.system, Shares()).add(row.assertions)
+        if row.sites is not None:
+            self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
         if row.arcs is not None:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():
@@ -149,7 +157,7 @@ class Tally:
             self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
         if row.passed:
             return None
-        symptom = Symptom(row.system, row.bug, row.cause)
+        symptom = Symptom(row.system, row.bug, row.cause, row.place)
         families = frozenset(row.tested.episodes if row.tested else ())
         first = symptom not in self.groups
         if first:
@@ -170,6 +178,15 @@ class Tally:
         known = self._arcs.get(row.system, {})
         new = {file: sorted(set(arcs) - known.get(file, set())) for file, arcs in (row.arcs or {}).items()}
         return row.arcs and {file: arcs for file, arcs in new.items() if arcs}
+
+    def new_sites(self, row: Row) -> RunSites | None:
+        """The sites of a test, without the sites and operations that a counted test of its system has seen."""
+        known = self.sites.get(row.system)
+        if row.sites is None or known is None:
+            return row.sites
+        seen = tuple(each for each in row.sites.seen if each not in known.seen)
+        operations = tuple(each for each in row.sites.operations if each not in known.operations)
+        return replace(row.sites, seen=seen, operations=operations)
 
     @cached_property
     def coverage(self) -> dict[str, Branches]:

@@ -145,6 +145,10 @@ def totals(tally: Tally) -> Iterator[Line]:
     """For each system, what its runs have tested and warned of, and the assertions and branches not reached."""
     for system, tested in sorted(tally.by_system.items()):
         yield Line(f"{plain(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
+    for system, sites in sorted(tally.sites.items()):
+        if sites.tried:
+            yield Line(f"{plain(system)}: {sites.sentence}")
+            yield from (Line(f"  {plain(row, 1_000)}", "dim") for row in sites.rows())
     for system, (runs, example) in sorted(tally.warned.items()):
         yield Line(
             f"{plain(system)}: {number_of(runs, 'run')} passed with a warning, such as seed {example.seed}:", "unsure"
@@ -216,6 +220,8 @@ def _cause(cause: Cause, compared: bool) -> Iterator[Line]:
         yield Line(f"  also seen as {plain('; '.join(cause.other_names))}", "dim")
     if shown.sentence:
         yield Line(f"  seed {shown.row.seed}{', shrunk' if shown.is_shrunk else ''}: {plain(shown.sentence, 1_000)}")
+    if shown.place:
+        yield Line(f"  place: {plain(shown.place, 1_000)}")
     if shown.needs is not None:
         yield Line(f"  needs {needs(cause)}" + (f"; ends in {plain(shown.function)}" if shown.function else ""))
     yield Line(f"  {shown.command}", "command")

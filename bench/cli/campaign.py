@@ -23,6 +23,7 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.running.names import public
 
 from ..campaign import words
+from ..campaign.aimed_jobs import AimedJobs
 from ..campaign.code_version import changes, code_of
 from ..campaign.examples import Keeping, place_of, put_in_place, remove_others
 from ..campaign.job import Job
@@ -164,6 +165,7 @@ def command(
 
         executor, where = Dask(cluster, limits, plan.tests), f"on {cluster}"
         at_once = executor.threads
+    aimed = AimedJobs(plan.tests, runs_dir)
     directory = resumed or create(runs_dir, name, about)
     before = None if previous is None else previous.tally.groups
     tally = Tally(keep, before, known=wanted.known, variants=plan.variants)
@@ -172,9 +174,10 @@ def command(
         done = set()
         for row in read_rows(directory):
             tally.add(row)
+            aimed.tell(row)
             done.add(row.number)
         keeping = Keeping(directory, plan, tally, keep, shrink_seconds, at_once)
-        campaign = _Campaign(plan, store, tally, keeping, max_failures)
+        campaign = _Campaign(plan, store, tally, keeping, aimed, max_failures)
         announce(campaign.beginning(name, len(done), where))
         with executor, campaign.shown():
             interrupted = campaign.run(executor, done)
@@ -234,12 +237,15 @@ def _document(directory: Path, plan: Plan, triage: Triage, interrupted: bool) ->
 class _Campaign:
     """One sitting of a campaign: what is counted, written and shown while it runs."""
 
-    def __init__(self, plan: Plan, store: Store, tally: Tally, keeping: Keeping, max_failures: int | None) -> None:
+    def __init__(
+        self, plan: Plan, store: Store, tally: Tally, keeping: Keeping, aimed: AimedJobs, max_failures: int | None
+    ) -> None:
         self._plan = plan
         self._store = store
         self._tally = tally
         self._max_failures = max_failures
         self._keeping = keeping
+        self._aimed = aimed
         self._tests_ended: float | None = None
         self.problem = ""
         self._before = tally.ended
@@ -268,7 +274,9 @@ class _Campaign:
         """
         try:
             with PRESSES.held():  # until `_more` or `go_on`, so that each stored row is also counted
-                work_off(map(self._placed, self._plan.left(done)), executor, self._tell, self._more)
+                jobs, aimed = map(self._placed, self._plan.left(done)), self._aimed
+                work_off(jobs, executor, self._tell, self._more, aimed.aimed, aimed.is_ready)
+                aimed.save()
                 if self._keeping.examples:
                     self._keep_examples(executor)
         except KeyboardInterrupt:
@@ -299,6 +307,8 @@ class _Campaign:
         if row.directory and row.passed:
             rmtree(row.directory, ignore_errors=True)
         kept = Path(row.directory).name if row.directory and not row.passed else ""
+        self._aimed.tell(row)
+        row = replace(row, sites=self._tally.new_sites(row))
         row = replace(row, at=round(self.seconds, 3), directory=kept, arcs=self._tally.new_arcs(row))
         self._store.write(row)
         first = self._tally.add(row)

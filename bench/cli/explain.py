@@ -14,6 +14,7 @@ from splitbrain.reports.summary import (
     event_lines,
     finding_lines,
     headline,
+    place_lines,
     shrunk_lines,
     story_lines,
     violation_lines,
@@ -149,6 +150,7 @@ def _lines(results: Results, smallest: Results | None, events: bool) -> Iterator
         if shown.violation is not None:
             yield from violation_lines(shown.violation)
             yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
+        yield from place_lines(shown.record)
         yield from story_lines(shown.record)
         yield from event_lines(shown.record) if events else ()
     yield Line("")

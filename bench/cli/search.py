@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from splitbrain.support.interrupts import PRESSES
 from splitbrain.support.processor_time import processor_time
 
+from ..campaign.aimed_jobs import AimedJobs
 from ..campaign.in_process import Here
 from ..campaign.job import Job
 from ..campaign.loop import work_off
@@ -43,16 +44,23 @@ class Search:
         self._here = Here(progress)
         self._processes = 1 if first.alone else jobs()
         self._began = processor_time()
+        self._aimed = AimedJobs([first] if series.until_failure else [], series.runs)
 
     def run(self) -> None:
         """Raises KeyboardInterrupt after Ctrl-C, when the series has got the rows of all runs that had begun."""
+        try:
+            self._run()
+        finally:
+            self._aimed.save(last=self._series.count - 1)
+
+    def _run(self) -> None:
         left = self._jobs()
         if self._processes > 1 and self._series.seeds > 1 and kind_of_test(self._first.test).costly:
             provenance_of(self._first.test)  # It tells of bad options and missing programs, as a first run would.
             self._in_workers(left)
             return
         for job in left:
-            work_off([job], self._here, self._tell, self._goes_on)
+            work_off([job], self._here, self._tell, self._goes_on, self._aimed.aimed)
             if not self._goes_on():
                 return
             if self._workers_pay_off():
@@ -91,7 +99,7 @@ class Search:
             with Pool(self._processes, forking=self._progress.silent if is_bundled else None) as pool:
                 try:
                     with PRESSES.held():  # Only `_goes_on` raises, because the pool is used after the interrupt.
-                        work_off(left, pool, tell, self._goes_on)
+                        work_off(left, pool, tell, self._goes_on, self._aimed.aimed, self._aimed.is_ready)
                 except KeyboardInterrupt:
                     pool.interrupt()
                     work_off((), pool, tell, self._goes_on)
@@ -113,11 +121,12 @@ class Search:
         """Where a run was kept. One that was interrupted before it had a result cannot say which name it took."""
         if row.directory:
             return [Path(row.directory)]
-        wanted = place(self._series.runs, self._campaign, replace(self._first.test, seed=row.seed))
+        wanted = place(self._series.runs, self._campaign, replace(self._first.test, seed=row.seed, plan=row.plan))
         return list(wanted.parent.glob(f"{wanted.name}*"))
 
     def _tell(self, row: Row) -> None:
         with PRESSES.held(), self._progress.silent():
+            self._aimed.tell(row)
             self._series.tell(row)
 
     def _goes_on(self) -> bool:

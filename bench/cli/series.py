@@ -41,7 +41,7 @@ class Series:
         self._verbose = verbosity() == "verbose"
         self._unpassed: Counter[bool] = Counter()
         self.runs = runs
-        self._until_failure = until_failure
+        self.until_failure = until_failure
         self._early: dict[int, Row] = {}
 
     @property
@@ -62,7 +62,7 @@ class Series:
         if row.grade == NOT_STARTED and row.number == 0:
             raise ContractError(row.sentence)  # It has never started, so it will not with the next seed.
         self._early[row.number] = row
-        self.has_failed |= self._until_failure and row.exit_code == INVALID
+        self.has_failed |= self.until_failure and row.exit_code == INVALID
         while self.count in self._early:
             self._show(self._early.pop(self.count))
 
@@ -88,13 +88,13 @@ class Series:
             return
         self.tally.add(replace(row, at=self.seconds))
         failed = row.exit_code == INVALID
-        if self._until_failure and failed:
+        if self.until_failure and failed:
             self.failure = row
         if row.directory and (failed or not self._unpassed[True]):
             link_latest(self.runs, Path(row.directory))
         self._unpassed[failed] += not row.passed
         if self._verbose:
-            listed = not (self._until_failure and row.passed)
+            listed = not (self.until_failure and row.passed)
         else:
             explained = row is self.failure and row.directory and not row.warnings
             listed = not row.passed and not explained and self._unpassed[failed] <= LISTED[failed]

@@ -14,4 +14,6 @@ RESULTS: Final = "results.json"
 SMALLEST: Final = "smallest"
 REPORT: Final = "report.html"
 
+SITES: Final = "sites.json"
+
 CAMPAIGN: Final = "campaign.json"

@@ -1,6 +1,7 @@
 """The course of a fault phase: the part that decides by the state of the run when faults begin and end."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import Protocol
 
 from splitbrain.nemesis.fault import Fault, Unit
@@ -40,3 +41,14 @@ class Course(Protocol):
 
     def ended(self, unit: int, now: int) -> None:
         """A fault has ended."""
+
+    def crashed(self, excuse: str) -> None:
+        """A server has ended by itself. `excuse` is the family of a fault that allows this, or ""."""
+
+
+@dataclass(frozen=True)
+class Until:
+    """The course waits until this time, or until the condition is true."""
+
+    time: int
+    condition: Callable[[], object] = lambda: False

@@ -3,9 +3,12 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from splitbrain.checkers.stats import ERRORS, commonest_errors
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.record import Crash, RunRecord
+from splitbrain.reports.sites import place_sentence
 from splitbrain.systems.system import Deployment, System
 
 from ..definition.test import Test
@@ -68,11 +71,20 @@ def record_of(
     )
 
 
+def with_place(record: RunRecord, blamed: int) -> RunRecord:
+    """The record of a failure with its place. Repeats have shown that it needs the last `blamed` faults at points."""
+    at_points = [effect for effect in record.effects if effect.place is not None]
+    if record.grade not in ("invalid", "crashed") or not (blamed and at_points):
+        return record
+    return replace(record, place=place_sentence(at_points[-blamed:]))
+
+
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:
     """What happened in a run that nobody asked for; `watched` says whether its invariants were looked at."""
+    is_elsewhere = test.remote is not None or system.cluster is not None
     unwatched = f"the invariants of {test.system} are checked only in the simulator; run it there too"
     return (
-        *(f"{lost}; check its host, and run again" for lost in played.summary.lost),
+        *(f"{lost}; check its host, and run again" if is_elsewhere else lost for lost in played.summary.lost),
         *played.summary.warnings,
         *_excused(played.summary.crashes),
         *played.world.warnings,

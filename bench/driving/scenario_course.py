@@ -9,8 +9,7 @@ The requests of clients never depend on a fault that has not begun, so that a fu
 """
 
 from collections import deque
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator
 from random import Random
 from typing import Final
 
@@ -22,6 +21,7 @@ from splitbrain.systems.random_streams import stream
 
 from ..definition.generators import DONE, Context, Step, Update
 from ..worlds.actions import Action, Inject, Undo
+from .course import Until
 from .moments import Moments
 from .plan_clock import NEVER
 from .rounds import WITNESSES, Rounds
@@ -30,14 +30,6 @@ REST: Final = (1 / 200, 1 / 3)
 """The bounds of the quiet time after an outage, as parts of the time scale."""
 LAST_ROUND: Final = 2 / 3
 """After this part of an outage there is a round, if no failover was seen."""
-
-
-@dataclass(frozen=True)
-class Until:
-    """The course waits until this time, or until the condition is true."""
-
-    time: int
-    condition: Callable[[], object] = lambda: False
 
 
 class ScenarioCourse:
@@ -114,6 +106,9 @@ class ScenarioCourse:
         if self._is_current(unit):
             following = self._moments.reach("return", unit, now)
             self._current, self._sequel = None, following and following[0]
+
+    def crashed(self, excuse: str) -> None:
+        """The plan goes on."""
 
     # The requests
 

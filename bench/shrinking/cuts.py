@@ -139,7 +139,7 @@ def _at_its_start(result: RunResult, fault: Fault) -> Fault:
 
 def _waits_for_disk(fault: Fault) -> bool:
     """Whether it must fall between two calls of a server. A time would not hit that place in another run."""
-    return isinstance(fault.at, Trigger) and fault.at.moment in ("writes", "sync_start", "sync_done")
+    return isinstance(fault.at, Trigger) and fault.at.moment in ("point", "writes", "sync_start", "sync_done")
 
 
 def _spans(result: RunResult) -> dict[int, tuple[int, int]]:

@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias
 from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Fault, Trigger
-from splitbrain.nemesis.plan import Outline, Plan
+from splitbrain.nemesis.plan import Aim, Outline, Plan
 from splitbrain.reports.explain import explain
 from splitbrain.reports.words import printable
 from splitbrain.support.units import SHORTEST, UNITS
@@ -37,7 +37,7 @@ WHY_ORIGINAL: Final = (
     "fix, also try more seeds (--seeds 20):"
 )
 
-Part: TypeAlias = Fault | Trigger | Request | Plan | Outline
+Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim
 
 
 def emitted(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
@@ -135,7 +135,7 @@ def _wrapped(line: str) -> list[str]:
 
 def _parts(test: Test) -> Iterator[Part]:
     yield from test.requests
-    yield from () if test.plan is None else (test.plan, test.plan.outline)
+    yield from () if test.plan is None else filter(None, (test.plan, test.plan.outline, test.plan.aim))
     for fault in (*test.schedule, *(() if test.plan is None else test.plan.faults)):
         yield fault
         yield from (moment for moment in (fault.at, fault.until) if isinstance(moment, Trigger))
@@ -200,7 +200,7 @@ def _named(name: str, value: object) -> Code:
 
 
 def _value(name: str, value: Any, before: str = "") -> Code:
-    if isinstance(value, Trigger | Plan | Outline):
+    if isinstance(value, Trigger | Plan | Outline | Aim):
         return _call(value, before)
     if isinstance(value, tuple) and value and isinstance(value[0], Fault):
         return Bracketed(f"{before}[", tuple(map(_call, value)), "]")

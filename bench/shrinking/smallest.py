@@ -73,7 +73,12 @@ def keep_smallest(
     if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):
         return None, finished
     test, where = shrunk.result.test, directory / SMALLEST
-    recording = Recording(shrunk.result.plan, replay_command(where), shrunk.minimal)
+    recording = Recording(
+        shrunk.result.plan,
+        replay_command(where),
+        shrunk.minimal,
+        blamed=0 if result.plan.aim is None else len(result.plan.aim.blamed),
+    )
     has_time_for_trials = finished and monotonic() - wall_start < wall_seconds / 2
     small = run(test, where, recording=recording, trials=has_time_for_trials)
     assert small.directory is not None

@@ -337,7 +337,7 @@ def _with_fault(test: Test, place: int, fault: Fault) -> Test:
 def _ways_without_trigger(fault: Fault, effects: Sequence[Effect], began: int) -> list[Fault]:
     """The fault at its time, aimed in one way or another; none if it has one, did not come, or needs its moment."""
     begun = next((effect.started for effect in effects if effect.unit == fault.unit), None)
-    if begun is None or not isinstance(fault.at, Trigger) or fault.at.moment in ("writes", "served"):
+    if begun is None or not isinstance(fault.at, Trigger) or fault.at.moment in ("point", "writes", "served"):
         return []
     aims = ("primaries", "one") if fault.on == "trigger" else (fault.on,)
     return [replace(fault, at=max(0, begun - began), on=on) for on in aims]

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
+from splitbrain.nemesis.aimer import Aimer
 from splitbrain.nemesis.fault import Fault, Unit
 
 
@@ -40,6 +41,12 @@ class Inject(Struct, frozen=True):
     fault: Fault
 
 
+class Follow(Struct, frozen=True):
+    """Count the moments of the servers' disks until the heal. The aimer may choose a fault at each point."""
+
+    aimer: Aimer | None
+
+
 class Undo(Struct, frozen=True):
     """End a unit: reconnect, restart or resume what it hit. Answered by `Undone`."""
 
@@ -50,7 +57,7 @@ class Heal(Struct, frozen=True):
     """End every unit, disarm every trigger, and bring back every server that has not crashed. Answered by `Healed`."""
 
 
-Action: TypeAlias = Invoke | Discard | Arm | Inject | Undo | Heal
+Action: TypeAlias = Invoke | Discard | Arm | Inject | Follow | Undo | Heal
 
 
 class Completed(Struct, frozen=True):

@@ -4,10 +4,12 @@ from collections.abc import Sequence
 from typing import Generic, Protocol, TypeVar
 
 from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.aimer import Aimer
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection import Injector
+from splitbrain.nemesis.injector import LeverInjector
 
-from .actions import Action, Arm, Discard, Heal, Inject, Invoke, Undo
+from .actions import Action, Arm, Discard, Follow, Heal, Inject, Invoke, Undo
 from .assertions.collector import Collector
 
 AnyInjector = TypeVar("AnyInjector", bound=Injector)
@@ -53,6 +55,8 @@ class BaseWorld(Generic[AnyInjector]):
                 self._injector.inject(fault)
             case Arm(fault):
                 self._injector.arm(fault)
+            case Follow(aimer):
+                self._follow_points(aimer)
             case Undo(unit):
                 self._injector.undo(unit)
             case Heal():
@@ -62,6 +66,11 @@ class BaseWorld(Generic[AnyInjector]):
         """Add a broken assertion to the error with which the world ends, if any. Its servers must have ended."""
         if error is not None and self._assertions is not None:
             self._assertions.note_on(error)
+
+    def _follow_points(self, aimer: Aimer | None) -> None:
+        """Only worlds with traced servers are asked for this."""
+        assert isinstance(self._injector, LeverInjector)
+        self._injector.follow(aimer)
 
     def _heal(self) -> None:
         """End all faults. The world reports `Healed` once the servers that come back are ready."""

@@ -123,7 +123,8 @@ class Client(Link):
         if f == "append":
             self.execute(f"INSERT INTO lists VALUES ({key}, {element})")
             return f, key, element
-        query = f"SELECT json_group_array(element ORDER BY rowid) AS list FROM lists WHERE key = {key}"
+        rows = f"SELECT element FROM lists WHERE key = {key} ORDER BY rowid"
+        query = f"SELECT json_group_array(element) AS list FROM ({rows})"  # SQLite before 3.44 cannot sort in it
         row = self.ask(QUERY, 0, query)  # three words come first: the number of columns, a name, and a type
         return f, key, json.loads(text_at(row, 3))
 

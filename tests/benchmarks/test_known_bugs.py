@@ -32,7 +32,7 @@ def test_a_bug_names_what_exists(bug):
     assert {server.program, *server.beside} <= programs_of(system.database).keys()
     assert not test.schedule
     assert families(test, system, deploy(system, test), kind_of(system, test))
-    assert bug.test.keys() <= {"workload", "options", "servers", "faults"}
+    assert bug.test.keys() <= {"workload", "options", "servers", "keys", "faults"}
     assert callable(getattr(symptoms, bug.symptom))
 
 

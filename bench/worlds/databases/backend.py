@@ -6,8 +6,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from splitbrain.nemesis.fault import Moment
-from splitbrain.nemesis.injector import Named
+from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.nemesis.levers import Simulator
 from splitbrain.systems.database import Site, programs_of
 
 from ..assertions.files import Deliver
@@ -79,8 +79,13 @@ class Backend(ABC):
         chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
         return find(programs, chosen), newer
 
-    def begin(self, fire: Callable[[Moment, str, Named], None]) -> None:  # noqa: B027
-        """The servers are set up. From now on call `fire` at the moments within them that the back end can see."""
+    @property
+    def simulator(self) -> Simulator | None:
+        """The lever of that name, if the back end has it."""
+        return None
+
+    def begin(self, injector: LeverInjector) -> None:  # noqa: B027
+        """The servers are set up. From now on tell the injector of the moments in them that the back end can see."""
 
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
         """See the lever `Writes`. Only a back end that fires the moment `writes` is asked."""

@@ -7,7 +7,7 @@ from splitbrain.nemesis.family import Family
 from splitbrain.systems.random_streams import derive
 
 from ..processes.shims.disk import Syncs, Writes
-from .power_cut import cut_power
+from .power_cut import ONLY_NAMES, cut_power
 from .simulation import Simulation
 
 REMOVED: Final = ".removed"
@@ -71,9 +71,9 @@ class TracedDisk:
             self._simulation.mapped.update(self._mapped_files())
         changes = self._tracer.unsynced(self._number)
         removed = self._simulation.workspace / REMOVED
-        losses = cut_power(
-            self.directory, removed, changes, family, self._draw, turn=self._turn, holes=self.leaves_holes
-        )
+        turn = ONLY_NAMES if self._name in self._simulation.losing_all else self._turn
+        self._simulation.losing_all.discard(self._name)
+        losses = cut_power(self.directory, removed, changes, family, self._draw, turn=turn, holes=self.leaves_holes)
         self._turn += bool(changes)
         return [f"{path} ({loss})" if loss else path for path, loss in losses.items()]
 

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.nemesis.fault import Moment
+from splitbrain.nemesis.sites import Sites, Step
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import derive
 
@@ -27,6 +28,7 @@ class Machine:
         self.name = name
         self.number = len(simulation.wakes)
         simulation.wakes.append(self.wake)
+        simulation.skips[name] = self.skip
         simulation.names.append(name)
         self.up = self.paused = False
         self.code: int | None = None
@@ -41,6 +43,7 @@ class Machine:
         self._address = address
         self._clock = WrongClock(simulation.clock)
         self._input = bytearray()
+        self._sites = Sites()
         self._free = 0
         """When its last slice ends, or its programs begin."""
         self._wakes: int | None = None
@@ -65,7 +68,7 @@ class Machine:
                 self.number, command, directory, log, seed, simulation.epoch, self._address, environment, self.look
             )
             self._free = self._time + self.number * APART + seed % APART
-        self.up, self.code = True, None
+        self.up, self.code, self._sites = True, None, Sites()
 
     def write(self, data: bytes) -> None:
         """Add to its standard input, and run it at once."""
@@ -112,6 +115,11 @@ class Machine:
         self._clock.run(gain)
         self._run()
 
+    def skip(self, time: int) -> None:
+        """Set all its clocks forwards for good, as if it had stood still for so long."""
+        self._clock.skip(time)
+        self._run()
+
     def jump(self, step: int) -> None:
         """Set its wall clock forwards or back."""
         self._clock.step += step
@@ -144,7 +152,7 @@ class Machine:
             self._is_due = True
             return
         now, wall = self._time, self._simulation.epoch + self._clock.step
-        done = self._tracer.advance(self.number, max(now, self._free), wall, bytes(self._input))
+        done = self._tracer.advance(self.number, max(now, self._free), wall, bytes(self._input), self._stops)
         self._input.clear()
         self._free, self.code = done.time, done.code
         self._simulation.note(self.name, done)
@@ -157,6 +165,9 @@ class Machine:
             self._simulation.timers.call(lasts, self._pass_moment, *done.moment, self.starts)
         if done.next is not None:
             self._plan(done.next, now)
+
+    def _stops(self, step: Step, time: int) -> bool:
+        return self._simulation.at_point(self.name, self._sites.point(step, time))
 
     def _pass_moment(self, moment: Moment, type_: str, starts: int) -> None:
         if not self.up or self.starts != starts:

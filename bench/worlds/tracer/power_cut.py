@@ -30,6 +30,8 @@ from .sectors import SECTOR, Piece, pieces_of, some_of
 
 NO_DATA: Final = 4
 """One in so many power failures keeps no unsynced data at all."""
+ONLY_NAMES: Final = 4
+"""A `turn` in which all changes of names survive, and no unsynced data."""
 HOLES: Final = 1 / 2
 """The share of power failures in which sizes overtake data, where they may."""
 

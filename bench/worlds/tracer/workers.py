@@ -182,6 +182,11 @@ class SimulatedMailbox(Mailbox[T]):
     def __init__(self, clock: SimulatedClock) -> None:
         super().__init__()
         self._clock = clock
+        self._has_rung = False
+
+    def ring(self) -> None:
+        """End the present wait, although there is no event."""
+        self._has_rung = True
 
     def put(self, event: T) -> None:
         self.add(event)
@@ -195,7 +200,8 @@ class SimulatedMailbox(Mailbox[T]):
         line.heard = None
 
     def get(self, timeout: float | None) -> T | None:
-        self._clock.wait(timeout, self.__len__)
+        self._clock.wait(timeout, lambda: self._has_rung or len(self))
+        self._has_rung = False
         return self.take()
 
 

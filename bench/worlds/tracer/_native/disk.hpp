@@ -63,7 +63,7 @@ struct Names {
 };
 
 // Why a slice has ended early: the bench may want to kill the node here.
-enum class Moment : int64_t { none, after_send, writes, sync_start, sync_done };
+enum class Moment : int64_t { none, after_send, writes, sync_start, sync_done, point, question };
 
 // The shares of calls that fail, in parts per million, and how many have failed.
 struct DiskErrors {
@@ -90,6 +90,7 @@ public:
     Time syncs_until = 0;     // when the last sync that has begun will end
     Moment moment = Moment::none;
     std::set<pid_t> let_through;   // the threads that were held before a call, and now repeat it
+    std::set<pid_t> past_point;    // the same for those that stopped at a point
     std::map<ino_t, bool> mapped;  // the files with shared mappings, and whether writes through these go unseen
 
     void add(Write write) {
@@ -161,6 +162,9 @@ public:
     }
 
     // Syncs
+
+    // Whether another file than this one has writes that a power failure could lose.
+    bool has_other_writes(ino_t file) const { return by_file_.size() > by_file_.count(file); }
 
     // Whether a sync of this file or directory would have nothing to do.
     bool is_clean(ino_t inode, bool is_directory) const {

@@ -140,11 +140,21 @@ inline void submit(Thread& thread, AioContext& context, Word address) {
     context.pending.emplace(after(takes).time, std::move(pending));
 }
 
+// Whether the thread is held, or stops at a point, before it submits this request.
+inline bool waits_before(Thread& thread, Disk& disk, const iocb& request) {
+    if (is_write(request) && is_held(thread, disk)) return true;
+    Channel file(copy_of(thread, request.aio_fildes));
+    if (disk_with(file.copy) != &disk) return false;
+    if (is_write(request) && stops_before_write(thread, disk, file.copy, file.status)) return true;
+    bool syncs = is_fsync(request) || (is_write(request) && flags_of_write(file, options_of(request)) & O_DSYNC);
+    return syncs && stops_before_sync(thread, disk, file.copy, file.status);
+}
+
 inline void on_io_submit(Thread& thread) {
     AioContext& context = aio_context_of(thread);
     auto addresses = load_array<Word>(thread, thread.argument(2), thread.argument(1));
     Disk* disk = disk_of(thread.node());
-    if (disk && !addresses.empty() && is_write(load<iocb>(thread, addresses[0])) && is_held(thread, *disk)) return;
+    if (disk && !addresses.empty() && waits_before(thread, *disk, load<iocb>(thread, addresses[0]))) return;
     int64_t count = 0;
     try {
         for (Word address : addresses) submit(thread, context, address), count++;

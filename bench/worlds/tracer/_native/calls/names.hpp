@@ -87,6 +87,18 @@ inline void execute_naming(Thread& thread, const Name& target, const Name* sourc
         note_birth(*target.directory, target.name.c_str());
 }
 
+// A call that will fail, such as the removal of a file that is not there, has no point.
+inline bool stops_before_naming(Thread& thread, const Name& target, const Name* source = nullptr) {
+    Disk& disk = *target.disk;
+    std::string path = path_on(disk, target.directory, target.name);
+    if (source) {
+        std::string old_path = path_on(disk, source->directory, source->name);
+        return source->before.st_ino && stops_at_point(thread, disk, "rename", old_path, false, path);
+    }
+    bool removes = thread.call() == SYS_unlink || thread.call() == SYS_unlinkat || thread.call() == SYS_rmdir;
+    return removes == bool(target.before.st_ino) && stops_at_point(thread, disk, removes ? "remove" : "create", path);
+}
+
 // Carries out a call that changes the name `target`, and for a rename also `source`.
 inline void change_names(Thread& thread, const Name& target, const Name* source = nullptr) {
     if (!target.directory || (source && !source->directory)) return;  // the call fails
@@ -97,7 +109,7 @@ inline void change_names(Thread& thread, const Name& target, const Name* source 
     }
     Disk* disk = target.disk;
     if (!disk) return execute_naming(thread, target, source);
-    if (is_held(thread, *disk)) return;
+    if (is_held(thread, *disk) || stops_before_naming(thread, target, source)) return;
     Word change = next_change();
     Names names;
     bool can_undo = keep_removed(target, change, names) && disk == disk_of(thread.node());
@@ -126,6 +138,7 @@ inline bool truncate_path(Thread& thread, const std::string& path, Word size) {
     Descriptor file(open(path.c_str(), O_PATH | O_CLOEXEC));
     Disk* disk = disk_with(file);
     if (disk && is_held(thread, *disk)) return false;
+    if (disk && stops_at_point(thread, *disk, "truncate", path_on(*disk, file))) return false;
     if (disk) note_truncation(thread, *disk, file, size);
     return true;
 }
@@ -147,6 +160,7 @@ inline void on_open_or_create(Thread& thread) {
     if (flags & O_TRUNC && !truncate_path(thread, path, 0)) return;
     if (name.exists()) return carry_out();
     if (name.disk && is_held(thread, *name.disk)) return;
+    if (name.disk && flags & O_CREAT && stops_before_naming(thread, name)) return;
     carry_out();
     if (!name.exists()) return;
     name.note_change_of_directory();

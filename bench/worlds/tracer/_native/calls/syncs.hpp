@@ -5,7 +5,7 @@
 #include <cinttypes>
 #include <sstream>
 
-#include "../disk.hpp"
+#include "../points.hpp"
 #include "transfers.hpp"
 
 namespace tracer {
@@ -73,6 +73,7 @@ inline void on_fsync(Thread& thread) {
     ino_t inode = channel->status.st_ino;
     bool is_directory = S_ISDIR(channel->status.st_mode);
     if (!own || own->is_clean(inode, is_directory)) return answer(thread, 0);
+    if (owner && stops_before_sync(thread, *owner, channel->copy, channel->status)) return;
     own->note_mapped_writes(inode);
     fail_some_syncs(*own, channel->copy);
     sync(thread, *own, [=, held = channel](Word began) { own->finish_sync(inode, is_directory, began); });

@@ -99,6 +99,8 @@ inline void write_file_part(Thread& thread, Channel& channel) {
     if (!disk->let_through.count(thread.id)) require_space(*disk, channel, range);
     if (is_held(thread, *disk) || range.start == range.end) return;
     bool syncs = flags & O_DSYNC && disk == disk_of(thread.node());
+    if (stops_before_write(thread, *disk, channel.copy, channel.status)) return;
+    if (syncs && stops_before_sync(thread, *disk, channel.copy, channel.status)) return;
     if (syncs && fails(*disk, disk->errors.syncs)) throw Refusal{EIO};
     note_write(thread, *disk, channel.copy, range.start, range.end, range.end - range.start);
     if (!syncs && !disk->watched(inode)) return;
@@ -119,8 +121,11 @@ inline void on_ftruncate(Thread& thread) {
     Channel channel(thread);
     note_written(thread, channel);
     Disk* disk = disk_with(channel.copy);
-    if (disk && int64_t(thread.argument(1)) >= 0 && !is_held(thread, *disk))
-        note_truncation(thread, *disk, channel.copy, thread.argument(1));
+    int64_t size = thread.argument(1);
+    if (!disk || size < 0 || is_held(thread, *disk)) return;
+    const char* call = size > channel.status.st_size ? "extend" : "truncate";
+    if (!stops_at_point(thread, *disk, call, path_on(*disk, channel.copy)))
+        note_truncation(thread, *disk, channel.copy, size);
 }
 
 inline void on_fallocate(Thread& thread) {
@@ -129,6 +134,7 @@ inline void on_fallocate(Thread& thread) {
     Range range{thread.argument(2), thread.argument(2) + thread.argument(3)};
     bool allocates = !(mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE));
     if (Disk* disk = disk_with(channel.copy)) {
+        if (stops_at_point(thread, *disk, "extend", path_on(*disk, channel.copy))) return;
         if (allocates) require_space(*disk, channel, range);
         if (mode & ~FALLOC_FL_KEEP_SIZE) keep_file(channel.status);  // it moves bytes, or makes zeros of them
         if (!mode) note_truncation(thread, *disk, channel.copy, channel.status.st_size);

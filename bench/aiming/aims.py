@@ -1,0 +1,66 @@
+"""Gives a test the plan of an aimed run, from what earlier runs have tried."""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.plan import Aim, Move, Outline, Plan
+from splitbrain.nemesis.selection import PLANNER, allowed, is_swarm, parse
+from splitbrain.systems.random_streams import stream
+
+from ..definition.test import Test
+from ..driving.preparation import deploy, resolve
+from ..worlds.choice import kind_of_test
+from .site_table import SiteTable
+
+MOST: Final = 16
+"""The number of aimed faults in a run. More would save starts of servers, but delay the verdict and the blame."""
+ORDER: Final[tuple[Move, ...]] = ("depose", "idle", "burst", "restart", "lag", "blackout", "depend")
+LATER: Final = ("blackout", "depend")
+"""The moves that cost much and show few new sites. The first run of a search does without them."""
+NEEDS: Final[dict[Move, tuple[str, ...]]] = {
+    "depose": ("partition",),
+    "idle": ("idle",),
+    "restart": ("kill",),
+    "lag": ("kill",),
+    "blackout": ("power",),
+    "depend": ("partition", "kill"),
+}
+"""The families of faults that each move uses."""
+EXPIRING: Final = ("queue", "kafka", "maelstrom_kafka", "watch", "time", "time_together")
+"""The workloads whose data or answers a correct server may change when time is skipped."""
+
+
+def first_aim(test: Test) -> Aim | None:
+    """The aim of a test about which nothing is known yet. None if its faults are chosen, or cannot be aimed."""
+    is_chosen = test.plan or test.schedule or test.requests or test.upgrade or test.beyond_tolerance
+    if is_chosen or test.planner != PLANNER or not kind_of_test(test).repeatable:
+        return None
+    system, workload = resolve(test)
+    if not system.fault_model.traced or workload.script:
+        return None
+    model = system.fault_model.among(deploy(system, test).groups)
+    names = {*parse(test.faults, model)}
+    if is_swarm(test.faults):
+        names |= {"power", "kill"}.intersection(allowed(model))
+        names |= {"idle"} if ":" not in test.workload and test.workload not in EXPIRING else set()
+    kill: Family | None = "kill" if "kill" in names else None
+    power: Family | None = "power" if "power" in names else None
+    if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
+        power, names = kill, names - {"power"}
+    moves = tuple(move for move in ORDER if names.issuperset(NEEDS.get(move, ())))
+    return Aim(moves, kill, power, MOST) if kill or power else None
+
+
+def aimed(test: Test, first: Aim, table: SiteTable) -> Test:
+    """The test with an aim at the sites that the table lacks. After the first run, the moves are shuffled."""
+    moves = [move for move in first.moves if move != "idle" or table.may_idle]
+    if table.runs:
+        stream(test.seed, "nemesis", "moves").shuffle(moves)
+    else:
+        moves = [move for move in moves if move not in LATER]
+    aim = replace(
+        first, moves=tuple(moves), tried=tuple(sorted(table.tried.items())), spared=tuple(sorted(table.failing))
+    )
+    return replace(test, plan=Plan((), Outline(test.time), aim=aim))

@@ -1,0 +1,22 @@
+"""Sums up the sites of a run, for the table of sites and for the summary of many runs."""
+
+from splitbrain.reports.sites import RunSites
+
+from ..run import RunResult
+
+
+def sites_of(result: RunResult) -> RunSites | None:
+    """None if the run's world does not see the files of its servers."""
+    if not result.moments:
+        return None
+    record, aim = result.record, result.plan.aim
+    places = [effect.place for effect in record.effects if effect.place is not None]
+    return RunSites(
+        seen=tuple(sorted({each.type for each in result.moments if each.moment == "point"})),
+        operations=result.file_operations,
+        tried=tuple(place.site for place in places),
+        interrupted=tuple(sorted({place.operation for place in places})),
+        blamed=() if aim is None else aim.blamed,
+        has_sites=bool(result.file_operations),
+        minds_idle=any(crash.excuse == "idle" for crash in record.crashes),
+    )

@@ -1,0 +1,82 @@
+"""The table of the sites that the runs of a system have seen and tried. It is kept in `runs/sites.json`."""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.sites import RunSites
+from splitbrain.reports.words import counted, variant
+from splitbrain.support import output_file
+
+from ..definition.test import Test
+from ..directories.directory import explained
+from ..directories.names import SITES
+
+FORMAT: Final = 1
+
+
+@dataclass
+class SiteTable:
+    """`tried` counts the faults at each site. `failing` are the sites to which this search has traced a failure."""
+
+    tried: Counter[str] = field(default_factory=Counter)
+    failing: set[str] = field(default_factory=set)
+    may_idle: bool = True
+    """False once a server has failed or ended only because time was skipped."""
+    runs: int = 0
+    has_sites: bool = False
+    """Whether a server has changed a file in one of these runs."""
+
+    def add(self, run: RunSites) -> None:
+        self.runs += 1
+        self.tried.update(run.tried)
+        self.failing.update(run.blamed[-1:])
+        self.may_idle &= not run.minds_idle
+        self.has_sites |= run.has_sites
+
+
+class _Stored(msgspec.Struct):
+    format: int = FORMAT
+    tried: dict[str, dict[str, int]] = {}
+    """For each system, the number of faults at each site."""
+
+
+def key_of(test: Test) -> str:
+    """Tests with the same key share a table. Another version of a program does too, so its new sites come first."""
+    return ", ".join(
+        filter(None, (test.system, test.workload, counted(test.servers, "server"), variant(test.bug, test.options)))
+    )
+
+
+def read_table(runs: Path, key: str) -> SiteTable:
+    """Raises RunDirectoryError if the file is there, and cannot be read."""
+    return SiteTable(Counter(_read(runs / SITES).tried.get(key, {})))
+
+
+def write_tables(runs: Path, tables: Mapping[str, SiteTable]) -> None:
+    """Failing sites are stored as not tried, so that the next search begins with them. Raises RunDirectoryError."""
+    path = runs / SITES
+    stored = _read(path)
+    for key, table in tables.items():
+        stored.tried[key] = {site: tries for site, tries in table.tried.items() if site not in table.failing}
+    with explained(path):
+        runs.mkdir(parents=True, exist_ok=True)
+        output_file.write(path, [msgspec.json.format(msgspec.json.encode(stored, order="deterministic")), b"\n"])
+
+
+def _read(path: Path) -> _Stored:
+    advice = "remove it, and the search begins anew"
+    try:
+        stored = msgspec.json.decode(path.read_bytes(), type=_Stored)
+    except FileNotFoundError:
+        return _Stored()
+    except (OSError, msgspec.DecodeError) as error:
+        raise RunDirectoryError(f"{path}: not a table of sites: {error}: {advice}") from None
+    if stored.format > FORMAT:
+        raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: use that one, or {advice}")
+    return stored

@@ -1,0 +1,257 @@
+"""The course of an aimed run: moves bring the servers into their rare phases, and the aimer stops them there.
+
+    moves    depose ────── idle ── burst ─────── restart ──── lag ─────── depose …
+    aimer          kill kill    kill   power kill       kill         kill
+
+No move knows anything of the server. The next one begins when all servers are ready and all clients were served. If
+that does not happen, the fault phase ends, so that no further fault repairs the system or hides the cause.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from itertools import count
+from typing import Any, Final
+
+from splitbrain.nemesis.aimer import AT_ONCE, DOWN, Aimer
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.plan import Aim, Move
+from splitbrain.support.units import SECOND
+from splitbrain.systems.system import FaultModel
+
+from ..definition.generators import DONE, Context, Step, Update
+from ..definition.test import Test
+from ..worlds.actions import Action, Inject, Undo
+from .aimed_requests import AimedRequests
+from .backoff import Backoff
+from .course import Until
+from .plan_clock import NEVER
+
+ROUNDS: Final = 3
+"""How often a run repeats its moves at most."""
+FEW: Final = 4
+"""After a round with fewer aimed faults, the run also tries the sites of the next level (nemesis/aimer.py)."""
+PATIENCE: Final = 20 * SECOND
+"""The least time that the system gets to elect a leader, or to serve again."""
+STALL: Final = 5 * SECOND
+"""Clients that were not served for so long wait in vain."""
+HOUR: Final = 3600 * SECOND
+IDLE: Final = 30 * HOUR
+"""More than a day, so that daily timers run out too."""
+BURST: Final = 100
+"""The number of successful operations in a burst."""
+
+Steps = Iterator[Until]
+
+
+class AimedCourse:
+    """A `Course`, and also the generator of the fault phase. Its faults are numbered from `first`."""
+
+    warnings: Final = ()
+
+    def __init__(self, test: Test, aim: Aim, model: FaultModel, requests: AimedRequests, first: int) -> None:
+        self._units = count(first)
+        self.aimer = Aimer(aim, model, self._units, test.seed)
+        self._aim = aim
+        self._failover = model.failover or PATIENCE
+        self._has_failovers = model.failover != 0
+        self._patience = max(PATIENCE, model.liveness or 0, 2 * self._failover)
+        self._length = NEVER if test.open_ended else test.time
+        self._requests, self._generator = requests, Backoff(requests)
+        self._now = self._end = self._disturbed = 0
+        """`_disturbed` is when a fault last began or ended."""
+        self._may_idle = True
+        self._outbox: list[Action] = []
+        self._steps = self._course()
+        self._until: Until | None = Until(0)
+        """What the course waits for. None once it is over."""
+
+    # The faults
+
+    def begin(self, now: int) -> None:
+        self._now, self._disturbed, self._end = now, now, now + self._length
+
+    def end(self) -> None:
+        self._until = None
+
+    def is_due(self, fault: Fault, now: int) -> None:
+        raise AssertionError("the plan of an aimed run has no outages")
+
+    def actions(self, now: int) -> list[Action]:
+        self._now = now
+        self.aimer.is_stalled = now - self._requests.served_since > STALL and bool(self.aimer.faults)
+        if now >= self._end:
+            self.end()
+        while self._until is not None and not self._outbox and (now >= self._until.time or self._until.condition()):
+            self._until = next(self._steps, None)
+        actions, self._outbox = self._outbox, []
+        return actions
+
+    def wake(self, now: int, latest: int) -> int:
+        return latest if self._until is None else min(latest, self._until.time, self._end)
+
+    def deadline(self, now: int) -> int:
+        return now if self._until is None else now + self._patience
+
+    def began(self, unit: Unit, now: int) -> bool:
+        self._disturbed = now
+        if unit.nodes:
+            self._requests.read_all()
+        return False
+
+    def failed_over(self, unit: int, now: int) -> None:
+        """The moves look at the roles themselves."""
+
+    def ended(self, unit: int, now: int) -> None:
+        self._disturbed = now
+
+    def crashed(self, excuse: str) -> None:
+        """A server that ends after skipped time has a deadline of its own, and would end each time."""
+        self._may_idle &= excuse != "idle"
+        if not excuse:
+            self.end()
+
+    # The requests
+
+    def next(self, context: Context) -> Step:
+        return DONE if self._until is None else self._generator.next(context)
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+
+    # The course
+
+    def _course(self) -> Steps:
+        for move in self._moves():
+            yield from self._calm()
+            if not self._is_calm():
+                return
+            yield from _MOVES[move](self)
+        yield from self._calm()
+
+    def _moves(self) -> Iterator[Move]:
+        """The last restart shows damage that a server notices only when it reads its files again."""
+        aimer = self.aimer
+        for _ in range(ROUNDS if self._aim.most else 1):
+            before = len(aimer.faults)
+            yield from (move for move in self._aim.moves if not (aimer.faults and aimer.is_done))
+            aimer.level += len(aimer.faults) - before < FEW
+        if aimer.faults and "restart" in self._aim.moves:
+            yield "restart"
+
+    def _calm(self) -> Steps:
+        """Wait until all is well for a second, or in vain."""
+        last = self._disturbed
+        yield Until(last + SECOND)
+        yield Until(last + self._patience, lambda: self._disturbed != last or self._is_calm())
+        if self._disturbed != last:
+            yield from self._calm()
+
+    def _is_calm(self) -> bool:
+        are_ready = all(server.up and not server.tries for server in self.aimer.servers.values())
+        return are_ready and self._requests.served_since > self._disturbed and self._requests.has_read_all
+
+    # The moves
+
+    def _depose(self) -> Steps:
+        """The leader is cut off with writes that no other server has, and must give them up when it is back."""
+        if len(self._names) < 2 or not self._has_failovers:
+            return
+        old = self._leader() or self._names[0]
+        cut = self._inject(family="partition", shape="isolate", on=old, lasts=HOUR)
+        yield Until(self._now + self._failover, lambda: self._leader(but=old))
+        yield from self._serve(4)
+        self._outbox.append(Undo(cut))
+        yield from self._sleep(SECOND)
+
+    def _idle(self) -> Steps:
+        """Slow timers run out: those of snapshots, purges and checkpoints."""
+        if self._may_idle:
+            self._inject(family="idle", delay=IDLE, lasts=DOWN)
+            yield from self._sleep(SECOND)
+
+    def _burst(self) -> Steps:
+        """Files fill, and are replaced or compacted."""
+        self._requests.is_burst = True
+        yield from self._serve(BURST)
+        self._requests.is_burst = False
+
+    def _restart(self) -> Steps:
+        """A server shows the steps of its recovery. The best one for that is the one that was stopped last."""
+        self._inject(family="kill", on=self.aimer.last_server or self._leader() or self._names[0], lasts=DOWN)
+        yield from self._sleep(2 * DOWN)
+
+    def _blackout(self) -> Steps:
+        """The power fails at no particular point, which finds a server that never syncs."""
+        self._inject(family="power", delay=AT_ONCE, lasts=DOWN)
+        yield from self._sleep(2 * DOWN)
+
+    def _lag(self) -> Steps:
+        """A follower is away while the others write and compact, and must then catch up."""
+        if len(self._names) < 3:
+            return
+        follower = [name for name in self._names if name != self._leader()][-1]
+        away = self._inject(family="kill", on=follower, lasts=HOUR)
+        yield from self._burst()
+        if "idle" in self._aim.moves:
+            yield from self._idle()
+        self._outbox.append(Undo(away))
+        yield from self._sleep(SECOND)
+
+    def _depend(self) -> Steps:
+        """The cluster must rely on the server that was stopped last, so that the others cannot hide its damage.
+
+        With three servers: it takes writes together with one partner. Then that partner is cut off, the third server
+        comes back, and the survivor restarts. Only its files have those writes now.
+        """
+        survivor = self.aimer.last_server
+        if len(self._names) < 3 or not survivor:
+            return
+        others = [name for name in self._names if name != survivor]
+        behind, partners = others[: len(others) // 2], others[-(len(others) // 2) :]
+        first = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=HOUR)
+        yield from self._serve(BURST // 5)
+        second = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=HOUR)
+        self._outbox.append(Undo(first))
+        for _ in range(2):  # The first restart may only repair or remove files, and the second finds what is left.
+            self._inject(family="kill", on=survivor, lasts=DOWN)
+            yield from self._sleep(2 * SECOND)
+        yield Until(self._now + self._patience, lambda: self._requests.has_read_all)
+        yield from self._serve(BURST // 10)
+        self._outbox.append(Undo(second))
+        yield from self._sleep(SECOND)
+
+    @property
+    def _names(self) -> list[str]:
+        return list(self.aimer.servers)
+
+    def _inject(self, **fields: Any) -> int:
+        """Begin a fault, and return its number."""
+        fault = Fault(unit=next(self._units), at=self._now, **fields)
+        self._outbox.append(Inject(fault))
+        return fault.unit
+
+    def _sleep(self, time: int) -> Steps:
+        yield Until(self._now + time)
+
+    def _serve(self, operations: int) -> Steps:
+        """Wait until so many further operations have succeeded, or in vain."""
+        wanted = self._requests.successes + operations
+        yield Until(self._now + self._patience, lambda: self._requests.successes >= wanted)
+
+    def _leader(self, but: str = "") -> str:
+        """A server that believes that it leads; "" if there is none."""
+        servers = self.aimer.servers.items()
+        return next(
+            (name for name, each in servers if name != but and each.up and each.believes() in PRIMARY_ROLES), ""
+        )
+
+
+_MOVES: Final[Mapping[Move, Callable[[AimedCourse], Steps]]] = {
+    "depose": AimedCourse._depose,
+    "idle": AimedCourse._idle,
+    "burst": AimedCourse._burst,
+    "restart": AimedCourse._restart,
+    "blackout": AimedCourse._blackout,
+    "lag": AimedCourse._lag,
+    "depend": AimedCourse._depend,
+}

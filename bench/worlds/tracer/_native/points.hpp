@@ -1,0 +1,49 @@
+// Asks the bench before each change of a file and each sync whether a fault is to begin there (nemesis/sites.py).
+// The question comes in the middle of a slice, and changes nothing that a program can see, unless the answer is yes.
+#pragma once
+#include "disk.hpp"
+#include "waits.hpp"
+
+namespace tracer {
+
+// Long enough for the bench to begin the fault.
+constexpr Time wait_at_point = millisecond;
+
+// The server sets it. A question has the call, a flag, and one or two paths, each with a zero after it.
+inline std::function<bool(const std::string&)> ask_bench;
+
+// The path of a file, or of a name in a directory, from the node's directory on.
+inline std::string path_on(const Disk& disk, const Descriptor& file, const std::string& name = "") {
+    std::string path = real_path(file) + (name.empty() ? "" : "/" + name);
+    return path.size() > disk.directory.size() ? path.substr(disk.directory.size()) : ".";
+}
+
+// Whether the thread stops before its call. Then the slice ends, and no file changes until the call is repeated.
+// The flag says of a write that the file is empty, and of a sync that other files have unsynced writes.
+inline bool stops_at_point(Thread& thread, Disk& disk, std::string call, const std::string& path, bool flag = false,
+                           const std::string& new_path = "") {
+    if (&disk != disk_of(thread.node()) || disk.past_point.erase(thread.id)) return false;
+    if (!ask_bench(call + '\0' + (flag ? "1" : "") + '\0' + path + '\0' + new_path)) return false;
+    disk.moment = Moment::point;
+    disk.blocked_until = std::max(disk.blocked_until, now() + wait_at_point);
+    Wait& wait = thread.wait.emplace();
+    wait.deadline = after(wait_at_point);
+    wait.restart = Restart::not_interrupted;
+    wait.expired = [&disk](Thread& thread, Wait&) {
+        disk.past_point.insert(thread.id);
+        repeat(thread);
+    };
+    return true;
+}
+
+inline bool stops_before_write(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status) {
+    if (!status.st_nlink) return false;  // it is lost in any case
+    return stops_at_point(thread, disk, "write", path_on(disk, file), !status.st_size);
+}
+
+inline bool stops_before_sync(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status) {
+    if (!status.st_nlink) return false;
+    return stops_at_point(thread, disk, "sync", path_on(disk, file), disk.has_other_writes(status.st_ino));
+}
+
+}  // namespace tracer

@@ -1,0 +1,188 @@
+"""Names the points at which a traced server is about to change or sync a file. The name of a point is its *site*.
+
+A site must be the same whenever a server is at the same place in its code, in any language and on any thread. So it
+consists of calls, and of paths without their numbers:
+
+    create log.# > write1 log.#       a rare step, after the rare step that came just before it
+    remove #-# > ...                  the first ordinary write after a rare step
+    write wal/#.wal                   an ordinary write
+    sync wal/#.wal                    an ordinary sync
+    remove msgs/#.blk > sync          the sync that would make a removal durable
+    remove msgs/#.blk > sync > sync   the sync after that one, if other files still have unsynced writes
+
+All steps are rare, except syncs and the writes to a file that is written all the time.
+"""
+
+import re
+from collections import deque
+from functools import lru_cache
+from typing import Final, Literal, NamedTuple
+
+from splitbrain.support.units import MILLISECOND, SECOND
+
+Call = Literal["create", "write", "extend", "truncate", "rename", "remove", "sync"]
+
+TOGETHER: Final = 100 * MILLISECOND
+"""Rare steps that are closer in time belong to one operation."""
+SELDOM: Final = 2 * SECOND
+"""A write is rare if its file was not written for so long."""
+FIRST_WRITES: Final = 2
+"""So many writes to an empty file are rare: often a header, and the first record."""
+REMEMBERED: Final = 30
+"""The number of rare steps among which the one before is looked for."""
+DESTROYING: Final = ("remove", "rename", "truncate")
+ORDINARY: Final = "..."
+
+_PAST: Final = {
+    "create": "created",
+    "write": "wrote to",
+    "extend": "extended",
+    "truncate": "truncated",
+    "rename": "renamed",
+    "remove": "removed",
+    "sync": "synced",
+}
+_RANDOM: Final = re.compile(r"(?<![A-Za-z0-9])(?=\w*[a-z])(?=[A-Za-z0-9]*[A-Z][A-Za-z0-9]*[A-Z0-9])[A-Za-z0-9]{6,}")
+"""A word of mixed letters, such as mkstemp draws: `aX3bQz`."""
+_NUMBER: Final = re.compile(r"(?<![A-Za-z])(?=[a-f]*[0-9])[0-9a-f]+(?![g-z])|[0-9]+")
+"""A hexadecimal or a decimal number."""
+
+
+class Step(NamedTuple):
+    """A call that a server is about to make. Paths begin in the server's directory."""
+
+    call: Call
+    path: str
+    new_path: str = ""
+    """For a rename."""
+    is_empty: bool = False
+    """For a write: whether the file is empty."""
+    others_are_unsynced: bool = False
+    """For a sync: whether other files have unsynced writes."""
+
+    @property
+    def files(self) -> str:
+        """Its paths without their numbers."""
+        return " to ".join(map(without_numbers, filter(None, (self.path, self.new_path))))
+
+    @property
+    def words(self) -> str:
+        """For example: renamed `tmp-39-60` to `39-60`."""
+        names = (f"`{path.rpartition('/')[2]}`" for path in filter(None, (self.path, self.new_path)))
+        return f"{_PAST[self.call]} {' to '.join(names)}"
+
+
+class Point(NamedTuple):
+    """A server is about to take `step`. `earlier` is the step that the site names before it, if there is one."""
+
+    site: str
+    step: Step
+    earlier: Step | None = None
+
+    @property
+    def place(self) -> str:
+        """For example: after it created `log.7`, and before it wrote to `log.7`."""
+        before = f"before it {self.step.words}"
+        return before if self.earlier is None else f"after it {self.earlier.words}, and {before}"
+
+    @property
+    def operation(self) -> str:
+        """The call and its files, as in `remove snap/#.db`."""
+        return f"{self.step.call} {self.step.files}"
+
+
+def is_at_sync(site: str) -> bool:
+    """Whether only a power failure can do harm here. A kill would lose nothing."""
+    return site.startswith("sync ") or site.endswith(" > sync")
+
+
+def rank(site: str) -> int:
+    """0 for the sites at which bugs are likeliest, else 1.
+
+    These are beside a step that destroys data, and where a new file is still empty under its final name.
+    """
+    steps = [step.strip() for step in site.split(">")]
+    if steps[1:] == ["sync"]:
+        return 1  # Nothing is durable yet, so most power failures leave the old state.
+    if any(step.startswith(DESTROYING) for step in steps):
+        return 0
+    return int(not steps[0].startswith("create") or "tmp" in steps[0])
+
+
+@lru_cache(maxsize=4096)
+def without_numbers(path: str) -> str:
+    """`snap/0000002f-1.tmp` becomes `snap/#-#.tmp`. An address such as `10.0.0.1:80` counts as one number."""
+    return re.sub(r"#([.:]#)+", "#", _NUMBER.sub("#", _RANDOM.sub("#", path)))
+
+
+class _Rare(NamedTuple):
+    time: int
+    name: str
+    step: Step
+
+
+class Sites:
+    """Finds the sites of one server, from its start until it ends."""
+
+    def __init__(self) -> None:
+        self._writes: dict[str, tuple[int, int]] = {}
+        """For each file, the number of writes since it was empty, and the time of the last one."""
+        self._recent: deque[_Rare] = deque(maxlen=REMEMBERED)
+        self._unfollowed: _Rare | None = None
+        """The last rare step, until an ordinary write follows it."""
+        self._destruction: _Rare | None = None
+        """The last step that destroyed data, until the second sync after it."""
+        self._syncs = 0
+
+    def point(self, step: Step, time: int) -> Point:
+        """The point before the server's next step. The time is that of its own clock (nanoseconds)."""
+        if step.call == "sync":
+            return self._before_sync(step)
+        call = self._kind_of_write(step, time) if step.call == "write" else step.call
+        if call == "write":
+            rare, self._unfollowed = self._unfollowed, None
+            return Point(f"write {step.files}", step) if rare is None else _after(rare, ORDINARY, step)
+        rare = self._unfollowed = _Rare(time, f"{call} {step.files}", step)
+        if call == "rewrite":  # A timer may cause it at any moment, so it is no context for other steps.
+            return _after(None, rare.name, step)
+        if call in DESTROYING:
+            self._destruction, self._syncs = rare, 0
+        if step.call not in ("write", "extend"):
+            self._writes[step.new_path or step.path] = 0 if call == "truncate" else FIRST_WRITES, time
+        before = self._rare_step_before(rare)
+        self._recent.append(rare)
+        return _after(before, rare.name, step)
+
+    def _kind_of_write(self, step: Step, time: int) -> str:
+        """`write1` and `write2` are the first writes to an empty file, and `rewrite` comes after a long time."""
+        count, last = (0, time) if step.is_empty else self._writes.get(step.path, (FIRST_WRITES, time - 2 * SELDOM))
+        self._writes[step.path] = count + 1, time
+        if count < FIRST_WRITES:
+            return f"write{count + 1}"
+        return "rewrite" if time - last > SELDOM else "write"
+
+    def _rare_step_before(self, rare: _Rare) -> _Rare | None:
+        """Operations in distant directories may go on at the same time, and their steps must not count."""
+        together = (each for each in reversed(self._recent) if rare.time - each.time < TOGETHER)
+        return next((each for each in together if _are_near(each.step.path, rare.step.path)), None)
+
+    def _before_sync(self, step: Step) -> Point:
+        destruction = self._destruction
+        self._syncs += 1
+        if destruction is not None and self._syncs == 1:
+            return _after(destruction, "sync", step)
+        self._destruction = None
+        if destruction is not None and step.others_are_unsynced:
+            return _after(destruction, "sync > sync", step)
+        return Point(f"sync {step.files}", step)
+
+
+def _after(rare: _Rare | None, name: str, step: Step) -> Point:
+    return Point(f"> {name}", step) if rare is None else Point(f"{rare.name} > {name}", step, rare.step)
+
+
+def _are_near(path: str, other: str) -> bool:
+    """Whether the directories of two files are the same, or a parent and its child, or siblings."""
+    folders, others = path.split("/")[:-1], other.split("/")[:-1]
+    depth = max(len(folders), len(others)) - 1
+    return depth < 1 or folders[:depth] == others[:depth]

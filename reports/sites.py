@@ -1,0 +1,80 @@
+"""The operations on files that runs of simulated servers have seen, and those that they have interrupted."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Final
+
+from msgspec import Struct
+
+from splitbrain.nemesis.fault import Effect
+
+from .words import counted
+
+LISTED: Final = 12
+"""The number of files that a summary lists."""
+
+
+class RunSites(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The sites of one run (nemesis/sites.py). In a campaign's rows, `seen` and `operations` have only the new ones."""
+
+    seen: tuple[str, ...] = ()
+    operations: tuple[str, ...] = ()
+    """The calls with their files, such as `remove snap/#.db`."""
+    tried: tuple[str, ...] = ()
+    """The site of each fault that began at one."""
+    interrupted: tuple[str, ...] = ()
+    """The operations that these faults prevented."""
+    blamed: tuple[str, ...] = ()
+    """The sites that the run's failure needs."""
+    has_sites: bool = False
+    minds_idle: bool = False
+    """Whether a server failed or ended only because time was skipped."""
+
+
+@dataclass
+class SiteCoverage:
+    """The sum of the sites of many runs."""
+
+    seen: set[str] = field(default_factory=set)
+    tried: set[str] = field(default_factory=set)
+    operations: set[str] = field(default_factory=set)
+    interrupted: set[str] = field(default_factory=set)
+
+    def add(self, run: RunSites) -> None:
+        self.seen.update(run.seen, run.tried)
+        self.tried.update(run.tried)
+        self.operations.update(run.operations, run.interrupted)
+        self.interrupted.update(run.interrupted)
+
+    @property
+    def sentence(self) -> str:
+        return (
+            f"servers were stopped at {len(self.tried):,} of the {counted(len(self.seen), 'site')} that were seen. "
+            "An operation on a file that is not listed here never happened:"
+        )
+
+    def rows(self) -> Iterator[str]:
+        """A row for each file, those with untried operations first: `log.#: create, write; not interrupted: remove`."""
+        calls: defaultdict[str, dict[bool, list[str]]] = defaultdict(lambda: {True: [], False: []})
+        for operation in sorted(self.operations):
+            call, _, files = operation.partition(" ")
+            file, _, new_name = files.partition(" to ")
+            calls[file][operation in self.interrupted].append(f"{call} to {new_name}" if new_name else call)
+        ordered = sorted(calls, key=lambda file: (not calls[file][False], file))
+        for file in ordered[:LISTED]:
+            parts = (("interrupted", calls[file][True]), ("only seen", calls[file][False]))
+            yield f"{file}: " + "; ".join(f"{what} {', '.join(each)}" for what, each in parts if each)
+        if len(ordered) > LISTED:
+            yield f"… and {counted(len(ordered) - LISTED, 'more file')}: see `sites` in the output of --json"
+
+
+def place_sentence(effects: Iterable[Effect]) -> str:
+    """Where these faults began: n2 was killed after it created `log.7`, and before it wrote to `log.7`."""
+    parts = []
+    for effect in effects:
+        if (place := effect.place) is not None:
+            stopped = "lost its power" if effect.family == "power" else "was killed"
+            who = f"{place.server}, like the other servers," if len(effect.targets) > 1 else place.server
+            parts.append(f"{who} {stopped}{' during its recovery,' * place.in_recovery} {place.words}")
+    return "; then ".join(parts)

@@ -1,0 +1,126 @@
+"""The aimed search on a small real server: it finds each flaw, names its place, and leaves the correct server alone."""
+
+import json
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+from traced import needs_tracer
+
+from splitbrain import Fault, Test, Trigger, run
+from splitbrain.bench.aiming.aims import aimed, first_aim
+from splitbrain.bench.aiming.site_table import SiteTable
+from splitbrain.bench.campaign.aimed_jobs import AimedJobs
+from splitbrain.bench.campaign.in_process import Here
+from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.campaign.loop import work_off
+from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.cli.main import run as command
+
+pytestmark = [needs_tracer, pytest.mark.slow]
+
+STORE = "compacting_store:system"
+
+
+def store(flaw, **options):
+    return Test(STORE, **{"world": "simulated", "options": {"flaw": flaw}, "clients": 2, "keys": 2, **options})
+
+
+def search(flaw, runs, most):
+    """The rows of the aimed jobs up to the first failure. The drawn ones between them are left out."""
+    plan = Plan(tests=(Job(test=store(flaw)),), seeds=2 * most)
+    jobs, rows = AimedJobs(plan.tests, runs), []
+
+    def tell(row):
+        jobs.tell(row)
+        rows.append(row)
+
+    every_second = (job for job in plan.left(()) if job.number % 2 == 0)
+    work_off(every_second, Here(), tell, lambda: not any(row.found_by for row in rows), jobs.aimed, jobs.is_ready)
+    return rows
+
+
+@pytest.mark.parametrize(
+    ("flaw", "places"),
+    [
+        ("unsynced-snapshot", ["sync"]),
+        pytest.param("hasty-recovery", ["new", "snapshot"], marks=pytest.mark.long),
+    ],
+)
+def test_a_flaw_is_found_and_placed(flaw, places, tmp_path):
+    *_, last = search(flaw, tmp_path, 6)
+    assert last.grade == "invalid"
+    assert any(word in last.place for word in places)
+    assert run(replace(store(flaw, seed=last.seed), plan=last.plan)).grade == "invalid"
+
+
+def test_a_failure_that_any_power_failure_causes_has_no_place(tmp_path):
+    *_, last = search("never-syncs", tmp_path, 4)
+    assert (last.grade, last.place) == ("invalid", "")
+
+
+def test_the_correct_server_passes_at_all_its_sites(tmp_path):
+    rows = search("none", tmp_path, 2)
+    assert [row.grade for row in rows] == ["valid"] * 2
+    seen, tried = ({site for row in rows for site in getattr(row.sites, name)} for name in ("seen", "tried"))
+    assert {"write1 new > rename new to snapshot", "rename new to snapshot > sync"} <= tried
+    assert len(tried) >= 0.7 * len(seen)
+
+
+def test_data_that_expires_in_skipped_time_is_no_failure(tmp_path):
+    first, second = search("expires", tmp_path, 2)
+    assert (first.grade, second.grade) == ("valid", "valid")
+    assert first.sites.minds_idle
+    assert "time is skipped" in first.run_warnings[0]
+    assert "idle" not in second.tested.episodes
+
+
+def test_the_command_names_the_place_and_shrinks_to_that_kill(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2", "--seed", "1"]
+    assert command(["run", STORE, *options, "--until-failure", "--seeds", "5", "--no-shrink"]) == 1
+    place = "n1 was killed after it removed `log`, and before it renamed `new` to `snapshot`"
+    assert place in capsys.readouterr().out
+    (tried,) = json.loads(Path("runs/sites.json").read_text())["tried"].values()
+    assert "write1 new > remove log" in tried
+    assert "remove log > rename new to snapshot" not in tried, "the next search must begin there"
+
+    assert command(["shrink", "--emit-test", "test_found.py"]) == 1
+    assert place in capsys.readouterr().out
+    written = {"__file__": str(tmp_path / "test_found.py")}
+    exec(Path("test_found.py").read_text(), written)
+    (kill,) = written["TEST"].schedule
+    assert kill.at.type == "remove log > rename new to snapshot"
+    assert run(written["TEST"]).grade == "invalid"
+    assert run(replace(written["TEST"], options=(("flaw", "none"),))).grade == "valid"
+
+
+def test_a_recorded_moment_can_be_a_trigger_and_leaves_the_run_before_it_unchanged():
+    first = run(store("none", faults="none", operations=80))
+    assert {each.moment for each in first.moments} >= {"point", "sync_start", "sync_done"}
+    for moment in (each for each in first.moments if each.type.endswith("> remove log") or each.moment == "sync_done"):
+        plan = first.plan.with_fault(Fault(family="kill", on="trigger", at=moment, lasts="10ms"))
+        second = run(replace(first.test, plan=plan))
+        (kill,) = second.record.effects
+        assert kill.count == 1, moment
+        before = [each for each in second.history.operations if (each.completed or kill.started) < kill.started]
+        assert before == [each for each in first.history.operations if each.completed < kill.started]
+    never = replace(first.moments[0], n=first.moments[0].n + 1)
+    plan = first.plan.with_fault(Fault(family="kill", on="trigger", at=never, lasts="10ms"))
+    assert run(replace(first.test, plan=plan)).record.event_log == first.record.event_log
+
+
+def test_a_kill_comes_on_time_after_a_trigger_of_the_disk():
+    """The main loop once slept through it, until the next answer of a client."""
+    at = {"moment": "point", "type": "write log", "n": 2}
+    first, late = (
+        run(store("none", faults=[Fault(family="kill", at=Trigger(**at, wait=wait), lasts="10ms")], rate=2, time="9s"))
+        for wait in (0, "20ms")
+    )
+    assert late.record.effects[0].started - first.record.effects[0].started == 20_000_000
+
+
+def test_an_aimed_run_keeps_to_the_given_time():
+    test = store("none", time="2s")
+    result = run(aimed(test, first_aim(test), SiteTable()))
+    assert max(effect.started for effect in result.record.effects) < 3e9

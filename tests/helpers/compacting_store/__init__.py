@@ -1,0 +1,38 @@
+"""The adapter of server.py, for the tests of the aimed search."""
+
+import json
+import sys
+from pathlib import Path
+
+from splitbrain import Database, Unknown, external
+
+SERVER = str(Path(__file__).with_name("server.py"))
+FLAWS = ("none", "removes-log-first", "unsynced-snapshot", "hasty-recovery", "never-syncs", "expires")
+
+
+class Client:
+    def __init__(self, site):
+        self.site = site
+
+    def invoke(self, op):
+        with self.site.connect() as connection:
+            connection.sendall(f"{op.f} {op.key} {json.dumps(op.input)}".encode())
+            answer = connection.recv(1000)
+        if not answer:
+            raise Unknown("closed")
+        return json.loads(answer) if op.f == "read" else None
+
+
+class Store(Database):
+    ports = (7000,)
+
+    def commands(self, site):
+        return [[sys.executable, "-I", "-S", SERVER, site.address, site.options["flaw"]]]
+
+    def connect(self, site):
+        return Client(site)
+
+
+system = external(
+    "compacting_store", "registers in a log", Store(), workloads=("read_write",), servers=1, options={"flaw": FLAWS}
+)
