@@ -64,7 +64,7 @@ def _aim(fault: Fault, cluster: Cluster, model: FaultModel, random: Random, beyo
     if fault.until_served:
         return _send_away(fault, cluster, model, random)
     if fault.family == "idle":
-        return Unit(fault=fault, nodes=tuple(cluster.groups))
+        return Unit(fault=fault, nodes=tuple(sorted(cluster.groups)))
     if fault.family in STOPS:
         return _stop(fault, cluster, limits, random)
     if fault.family in CLOCKS:

@@ -25,7 +25,7 @@ from .latency import counts
 from .picture import picture_of
 from .record import Grade, Liveness, RunRecord
 from .server_record import LogLine, ServerRecord
-from .story.outline import outline, outline_of_unserved
+from .story.sketch import sketch, sketch_of_unserved
 from .templating import render_template
 from .timeline import Axis, timeline
 from .times import TimeFormat, format_of, has_durations
@@ -160,8 +160,8 @@ def _top(run: JudgedRun) -> dict[str, object]:
     violation, story, origin = run.violation, run.record.story, run.record.started_at
     if violation is not None and (story is None or not story.sentences):
         since = run.record.liveness.since if violation.kind == "liveness" else None
-        outlined = outline(run.history, run.verdicts, run.servers)
-        story = outlined or outline_of_unserved(run.history, run.servers, since) or story
+        sketched = sketch(run.history, run.verdicts, run.servers)
+        story = sketched or sketch_of_unserved(run.history, run.servers, since) or story
     shown = nearby = None
     for verdict in run.verdicts:
         for evidence in verdict.evidence:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from splitbrain.reports.record import Finding
 from splitbrain.reports.story.causes import of_fault
 from splitbrain.reports.story.connections import with_connections
-from splitbrain.reports.story.outline import FAULTS
+from splitbrain.reports.story.sketch import FAULTS
 from splitbrain.reports.story.story import MOST, Mark, Sentence, Story
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.words import clipped, keyed_request

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.reports.story.causes import of_fault, with_again
 from splitbrain.reports.story.connections import with_connections
-from splitbrain.reports.story.outline import outline, outline_of_unserved
+from splitbrain.reports.story.sketch import sketch, sketch_of_unserved
 from splitbrain.reports.story.story import MOST, Story
 from splitbrain.reports.times import TimeFormat
 
@@ -20,7 +20,7 @@ def story_of_servers(played: Played, verdicts: Sequence[Verdict], *, minimal: bo
     summary, servers = played.summary, played.world.servers
     assert servers is not None
     history = played.history.with_source(began=summary.started_at)
-    story = outline(history, verdicts, servers) or outline_of_unserved(history, servers, summary.liveness.since)
+    story = sketch(history, verdicts, servers) or sketch_of_unserved(history, servers, summary.liveness.since)
     story = story or Story(sentences=())
     until = story.sentences[-1].time if story.sentences else summary.ended_at
     since = story.sentences[0].time if story.sentences and not minimal else summary.started_at

@@ -21,8 +21,8 @@ from splitbrain.reports.story.event_sentences import listed
 from splitbrain.reports.story.events import Narrator
 from splitbrain.reports.story.interleaved import in_vain
 from splitbrain.reports.story.missed_messages import Fates
-from splitbrain.reports.story.outline import outline
 from splitbrain.reports.story.repeated_changes import lost_answer, repeats
+from splitbrain.reports.story.sketch import sketch
 from splitbrain.reports.story.stall import before_the_return, last_round, memories, waiting
 from splitbrain.reports.story.steps import LastState, Step
 from splitbrain.reports.story.story import NO_FAULT, Sentence, Story, shortened
@@ -112,7 +112,7 @@ class Inquiry:
                 return self._story(tried, minimal, watched)
             except OutOfTimeError:
                 self._most = process_time() + SECONDS / 2
-        plain_story = outline(self._history, self._verdicts, None) or Story(sentences=())
+        plain_story = sketch(self._history, self._verdicts, None) or Story(sentences=())
         return replace(plain_story, note=f"{NO_TIME} {plain_story.note}".strip())
 
     def _story(self, tried: bool, minimal: bool, watched: int) -> Story | None:

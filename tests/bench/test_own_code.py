@@ -18,8 +18,8 @@ from splitbrain.reports.cause import cause
 from splitbrain.reports.judged_run import shrinkage
 from splitbrain.reports.record import Size
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
-from splitbrain.reports.story.outline import outline
 from splitbrain.reports.story.resent_requests import resend
+from splitbrain.reports.story.sketch import sketch
 from splitbrain.reports.story.state_changes import in_words, lost_in_restart
 from splitbrain.reports.story.steps import ABSENT, Change, Step
 from splitbrain.reports.story.trace import Trace
@@ -167,7 +167,7 @@ def test_lost_elements_are_counted_and_their_first_failover_is_told() -> None:
     verdict = set_full().check(history, Budget(seconds=None))
     leaders = (("n1", 0), ("n2", 200), ("n2", 300), ("n3", 400), ("n1", 500), ("n3", 600))
     roles = tuple(RoleSpan(name, "leader", start, start + 50) for name, start in leaders)
-    story = outline(history, [verdict], ServerRecord(names=("n1", "n2", "n3"), asked={}, roles=roles, logs=()))
+    story = sketch(history, [verdict], ServerRecord(names=("n1", "n2", "n3"), asked={}, roles=roles, logs=()))
     assert story is not None
     assert "n2 reports that it is leader, after n1" in [each.text for each in story.sentences]
     record = run(Test("ping_pong", bug="previous-ping", seed=0, operations=5)).record

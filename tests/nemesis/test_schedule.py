@@ -258,7 +258,7 @@ def test_a_prefix_names_all_its_families() -> None:
         ("kil", "there is no 'kil'; use swarm, none, or some of partition, kill"),
         ("kill,,pause", "there is no ''"),
         ("", "there is no ''"),
-        ("swarm,kill", "there is no 'swarm'"),
+        ("swarm,kill", "kill is beyond the system's fault model"),
         ("kill", "kill is beyond the system's fault model, which allows partition, "),
     ],
 )

@@ -42,6 +42,7 @@ NOT_OF_WORLDS = {"admin", "patient-clients"}
 """The system and the runner carry these out, so a plan may have them in any world."""
 
 AMOUNTS = {
+    "idle": {"delay": SECOND},
     "partition": {"shape": "isolate-fully"},
     "messages.delay": {"rate": 1.0, "delay": 5 * MILLISECOND},
     "old-messages": {"rate": 1.0},
@@ -79,7 +80,7 @@ CASES = {
     "traced-databases": Case(
         "traced databases",
         "contract_store:system --world simulated",
-        OF_DATABASES - OF_PROCESSES | CARRIED["proxies"] | {"disk.reorder", "disk.torn"},
+        OF_DATABASES - OF_PROCESSES | CARRIED["proxies"] | {"disk.reorder", "disk.torn", "idle"},
     ),
     "maelstrom": Case(
         "maelstrom",
@@ -89,7 +90,7 @@ CASES = {
     "traced": Case(
         "traced",
         f"maelstrom --world simulated --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
-        EVERYWHERE | OF_MESSAGES | {*CLOCKS, "disk.loss", "disk.reorder", "disk.torn"},
+        EVERYWHERE | OF_MESSAGES | {*CLOCKS, "disk.loss", "disk.reorder", "disk.torn", "idle"},
     ),
     "running": Case("running", "cluster.toml", {"kill", "pause"}, lasts=2 * SECOND),
 }

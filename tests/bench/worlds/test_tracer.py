@@ -155,7 +155,7 @@ def test_the_machine_looks_the_same_in_each_run(probe: str, tmp_path_factory: py
 
 
 def test_a_call_that_is_not_simulated_is_named(probe: str, tmp_path: Path) -> None:
-    ended = traced(tmp_path, probe, "message queue")
+    ended = traced(tmp_path, probe, "posix message queue")
     assert ended.output == "opened Function not implemented at 0.0\n"
     assert ended.remarks == ["called mq_open, which is not simulated, and got the error ENOSYS"]
 

@@ -390,7 +390,7 @@ static std::map<std::string, void (*)()> cases = {
         if (!fork()) say("took in the child", take_events(1)), _exit(0);
         wait(nullptr);
     }},
-    {"message queue", [] { say("opened", syscall(SYS_mq_open, "absent", O_RDONLY)); }},
+    {"posix message queue", [] { say("opened", syscall(SYS_mq_open, "absent", O_RDONLY)); }},
     {"chance", [] {
         long drawn[2];
         syscall(SYS_getrandom, drawn, 8, 0), read(open("/dev/urandom", O_RDONLY), drawn + 1, 8);

@@ -7,7 +7,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.data_types.queues import total_queue
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
-from splitbrain.reports.story.outline import outline, outline_of_unserved
+from splitbrain.reports.story.sketch import sketch, sketch_of_unserved
 
 
 @pytest.mark.parametrize("family", ["kill", "power"])
@@ -18,7 +18,7 @@ def test_a_lost_element_of_a_queue_is_followed_through_the_fault_to_the_empty_qu
         for what, time in (("start", 3), ("stop", 5))
     ]
     history = build([(0, "enqueue", "a", None, "ok", 0, 1), last], nemesis=fault)
-    story = outline(history, [total_queue().check(history, Budget())], None)
+    story = sketch(history, [total_queue().check(history, Budget())], None)
     assert story is not None
     enqueued, hit, found_empty = story.sentences
     assert (enqueued.operation, found_empty.operation) == (0, 1)
@@ -32,7 +32,7 @@ def test_a_second_fault_of_the_same_server_is_told_as_such() -> None:
         for what, time in (("start", 0), ("stop", 1))
     ]
     history = build([(0, "enqueue", "a", None, "ok", 0, 1), (0, "drain", None, (), "ok", 8, 9)], nemesis=faults)
-    story = outline(history, [total_queue().check(history, Budget())], None)
+    story = sketch(history, [total_queue().check(history, Budget())], None)
     assert story is not None
     assert [each.text for each in story.sentences[1:3]] == ["s1 is killed", "s1 is killed again"]
 
@@ -41,7 +41,7 @@ def test_a_role_that_may_have_changed_unnoticed_is_not_stated_as_a_fact() -> Non
     history = build([(0, "write", 7, None, "ok", 0, 1), (0, "read", None, None, "ok", 1000, 1001)])
     roles = (RoleSpan("n1", "follower", 0, 1200 * MS), RoleSpan("n1", "leader", 1200 * MS, 3000 * MS))
     servers = ServerRecord(names=("n1",), asked={0: "n1", 1: "n1"}, roles=roles, logs=())
-    story = outline(history, [judge(history, "stale read", [0, 1])], servers)
+    story = sketch(history, [judge(history, "stale read", [0, 1])], servers)
     assert story is not None
     write, read = story.sentences
     assert "at n1 (follower)" in write.text
@@ -63,7 +63,7 @@ def test_a_system_that_did_not_recover_is_told_by_the_server_that_refuses_and_it
     ]
     history = build(steps, nemesis=kills, error="no cluster")
     asked = {0: "n1", 1: "n1", 2: "n2", 3: "n1", 4: "n2"}
-    story = outline_of_unserved(history, ServerRecord(names=("n1", "n2"), asked=asked, roles=(), logs=()), 10 * MS)
+    story = sketch_of_unserved(history, ServerRecord(names=("n1", "n2"), asked=asked, roles=(), logs=()), 10 * MS)
     assert story is not None
     assert [(each.time // MS, each.text) for each in story.sentences] == [
         (2, "n2 is killed"),

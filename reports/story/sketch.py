@@ -32,7 +32,7 @@ ROLE_LAG: Final = 500 * MILLISECOND
 """Real servers are asked for their roles a few times a second, so a change of role may be noticed this much later."""
 
 
-def outline(history: History, verdicts: Sequence[Verdict], servers: ServerRecord | None) -> Story | None:
+def sketch(history: History, verdicts: Sequence[Verdict], servers: ServerRecord | None) -> Story | None:
     """The story of the first evidence; None if no verdict names any operation."""
     proofs = (evidence for verdict in verdicts for evidence in verdict.evidence)
     evidence = next(chain(proofs, named_operations(verdicts, history)), None)
@@ -60,7 +60,7 @@ def outline(history: History, verdicts: Sequence[Verdict], servers: ServerRecord
     return Story(sentences=tuple(sorted(told, key=lambda each: each.time)), note=" ".join(filter(None, notes)))
 
 
-def outline_of_unserved(history: History, servers: ServerRecord | None, since: int | None) -> Story | None:
+def sketch_of_unserved(history: History, servers: ServerRecord | None, since: int | None) -> Story | None:
     """The story of a system that did not recover: the server at which most requests failed, and its last fault.
 
     `since` is when the first request that was not served began. None if the servers of such requests are not known.
