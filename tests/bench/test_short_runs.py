@@ -27,11 +27,12 @@ def kept(directory: Path) -> list[int]:
 
 @pytest.mark.parametrize("after", [0, 100])
 def test_ctrl_c_keeps_the_faults_that_began(after: int, tmp_path: Path) -> None:
-    record = interrupted(after, tmp_path).record
+    result = interrupted(after, tmp_path)
+    record = result.record
     events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
     begun = [event["unit"] for event in events if event.get("what") == "start"]
     assert record.grade == "interrupted"
-    assert bool(begun) == bool(after)
+    assert bool(after) <= len(begun) < len(result.plan.faults), "a fault may begin before the first operation"
     assert sorted(kept(tmp_path)) == sorted(effect.unit for effect in record.effects) == sorted(begun)
 
 
