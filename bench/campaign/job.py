@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace as changed
 from math import inf
 from pathlib import Path
 
@@ -18,8 +19,8 @@ from splitbrain.support.tracebacks import line_of
 
 from ..aiming.run_sites import sites_of
 from ..definition.test import Test, run_id
-from ..driving.replay_command import command
-from ..run import Progress, RunResult, run
+from ..driving.replay_command import command, replay_command
+from ..run import Progress, RunResult, keep, run
 from ..worlds.choice import kind_of_test
 from .row import ERROR, NOT_STARTED, Arcs, Row
 
@@ -115,12 +116,18 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
         with suppress(KeyboardInterrupt):  # The verdict holds.
             found = blame(first, repeat)
     result = found.result
-    if job.directory is not None and result.grade not in ("valid", "interrupted"):
-        wanted = Path(job.directory).with_name(run_id(result.test))
-        result, _ = _run(replace(job, test=result.test, directory=str(wanted)), progress)
+    if job.directory is not None and result.grade != "valid":
+        result = _kept(job, result, Path(job.directory).with_name(run_id(result.test)), progress)
     sites = sites_of(first) or RunSites()
     blamed = () if result.plan.aim is None else result.plan.aim.blamed
     return result, replace(sites, blamed=blamed, minds_idle=sites.minds_idle or found.minds_idle)
+
+
+def _kept(job: Job, result: RunResult, wanted: Path, progress: Callable[[Progress], None] | None) -> RunResult:
+    """Repeat the run in a directory. Of an interrupted run, the history so far is kept."""
+    if result.grade != "interrupted":
+        return _run(replace(job, test=result.test, directory=str(wanted)), progress)[0]
+    return keep(changed(result, record=replace(result.record, command=replay_command(wanted))), wanted)
 
 
 def _shrink(job: Job, result: RunResult, seconds_to_keep: float) -> None:

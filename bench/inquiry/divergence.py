@@ -22,7 +22,7 @@ NAMED: Final = 3
 """The number of changed files that are named."""
 UNSEEDED: Final = (
     "a program uses something that the seed does not decide: "
-    "a file outside its directory, numbers of inodes, or the instruction rdrand"
+    "a file outside its directory, numbers of inodes, the instruction rdrand, or the address of a Python object"
 )
 
 
@@ -82,7 +82,7 @@ def _operation(operation: Operation) -> str:
 def _first_call(before: CallLog, now: CallLog) -> str:
     pair = _first_pair(before.calls(), now.calls())
     if pair is None:
-        return "The logs of system calls are equal, as far as they go."
+        return "No system call differs, but the bytes that clients write are not compared."
     old, new = pair
     if old and new and old._replace(data=new.data) == new:
         return f"The first system call that differs is {_call(old)}: it writes other bytes."

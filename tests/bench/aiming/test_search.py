@@ -7,12 +7,12 @@ import pytest
 from msgspec.structs import replace
 from traced import needs_tracer
 
-from splitbrain import Fault, Test, Trigger, run
+from splitbrain import Fault, Test, Trigger, load, run
 from splitbrain.bench.aiming.aims import aimed, first_aim
 from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.in_process import Here
-from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.campaign.job import Job, carry_out
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
 from splitbrain.bench.cli.main import run as command
@@ -124,3 +124,26 @@ def test_an_aimed_run_keeps_to_the_given_time():
     test = store("none", time="2s")
     result = run(aimed(test, first_aim(test), SiteTable()))
     assert max(effect.started for effect in result.record.effects) < 3e9
+
+
+def test_an_interrupted_aimed_run_is_kept(tmp_path):
+    def interrupt(progress):
+        if progress.operations > 10:
+            raise KeyboardInterrupt
+
+    test = store("none")
+    job = Job(test=aimed(test, first_aim(test), SiteTable()), directory=str(tmp_path / "run"), blames=True)
+    row = carry_out(job, interrupt)
+    assert (row.grade, row.command.split()[:2]) == ("interrupted", ["splitbrain", "replay"])
+    assert len(load(Path(row.directory) / "history.jsonl")) > 10
+
+
+def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2"]
+    assert command(["campaign", STORE, *options, "--seeds", "1", "--no-shrink", "--name", "night"]) == 1
+    printed = capsys.readouterr().out
+    assert "place: n1 was killed after it removed `log`" in printed
+    assert "log: interrupted create" in printed
+    (kept,) = Path("runs/night").glob("*/plan.json")
+    assert f"splitbrain replay {kept.parent}" in printed
