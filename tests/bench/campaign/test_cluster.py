@@ -37,7 +37,7 @@ def address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.Fix
             path = {"PYTHONPATH": str(tmp_path / "without")} if getattr(request, "param", "") == role[0] else {}
             process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | path))
             stack.callback(process.terminate)
-        while not Path("scheduler.json").exists():
+        while not (Path("scheduler.json").exists() and Path("scheduler.json").stat().st_size):  # It is empty at first.
             assert process.poll() is None, Path("log").read_text()
             time.sleep(0.05)
         yield str(json.loads(Path("scheduler.json").read_text())["address"])

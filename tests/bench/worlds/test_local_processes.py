@@ -144,10 +144,10 @@ def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> N
     assert result.record.again == "runs the same test again"
     assert sorted(path.name for path in (tmp_path / "run").iterdir()) == [
         "faults.jsonl",
-        "plan.json",
         "history.jsonl",
         "messages.jsonl",
         "nodes",
+        "plan.json",
         "report.html",
         "results.json",
         "servers.json",
