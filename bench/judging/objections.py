@@ -9,7 +9,7 @@ from splitbrain.checkers.stats import ENOUGH
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.effects import inert
-from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.fault_phase import PARTS, served
 from splitbrain.reports.record import Grade
 from splitbrain.reports.words import counted, duration
@@ -53,6 +53,7 @@ def objection_to_faults(
     if inert(plan, effects):
         planned = "1 fault was planned, and it" if len(plan) == 1 else f"{len(plan)} faults were planned, and not one"
         reason = next((f": {effect.downgraded}" for effect in effects if effect.downgraded), "")
+        reason = reason or next(map(_site_is_gone, filter(_waits_for_point, plan)), "")
         return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
     under_faults = served(history, effects, healed_at)
     if under_faults is None or not under_faults.hardly:
@@ -60,6 +61,18 @@ def objection_to_faults(
     return "vacuous", (
         f"hardly anything succeeded under faults: {sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,} "
         f"operations, in {under_faults.parts} of {PARTS} equal slices of that time"
+    )
+
+
+def _waits_for_point(fault: Fault) -> bool:
+    return isinstance(fault.at, Trigger) and fault.at.moment == "point"
+
+
+def _site_is_gone(fault: Fault) -> str:
+    assert isinstance(fault.at, Trigger)
+    return (
+        f": no server came to the site {fault.at.type!r}; if a fix has removed this step, "
+        "remove this test and search again with --until-failure"
     )
 
 

@@ -92,7 +92,9 @@ def test_the_command_names_the_place_and_shrinks_to_that_kill(tmp_path, monkeypa
     (kill,) = written["TEST"].schedule
     assert kill.at.type == "remove log > rename new to snapshot"
     assert run(written["TEST"]).grade == "invalid"
-    assert run(replace(written["TEST"], options=(("flaw", "none"),))).grade == "valid"
+    shrunk, original = (run(replace(written[name], options=(("flaw", "none"),))) for name in ("TEST", "ORIGINAL"))
+    assert original.grade == "valid"
+    assert (shrunk.grade, "if a fix has removed this step" in shrunk.record.sentence) == ("inert", True)
 
 
 def test_a_recorded_moment_can_be_a_trigger_and_leaves_the_run_before_it_unchanged():

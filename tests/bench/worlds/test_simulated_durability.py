@@ -84,29 +84,29 @@ def database(variant: str, schedule: list[Fault], **options: Any) -> RunResult:
 
 @pytest.mark.parametrize(("family", "grade"), [("kill", "valid"), ("power", "invalid")])
 def test_a_database_loses_unsynced_writes_only_with_the_power(family: str, grade: str) -> None:
-    result = database("plain", faults(family, [("complete", "write")] * 3, SECOND * 2 // 3))
+    result = database("forgetful", faults(family, [("complete", "write")] * 3, SECOND * 2 // 3))
     assert result.grade == grade, result.record.sentence
 
 
-@pytest.mark.parametrize(("family", "planner", "arrives"), [("kill", 4, True), ("power", 4, False), ("power", 3, True)])
-def test_answers_that_wait_behind_a_cut_are_lost_with_the_power(family: Any, planner: int, arrives: bool) -> None:
+@pytest.mark.parametrize(("family", "arrives"), [("kill", True), ("power", False)])
+def test_answers_that_wait_behind_a_cut_are_lost_with_the_power(family: Any, arrives: bool) -> None:
     mute = Fault(family="partition", shape="mute", on="n1", at="1s", lasts="1s")
     stop = Fault(family=family, on="n1", at="1500ms", lasts="100ms", delay=MILLISECOND if family == "power" else 0)
-    operations = database("plain", [mute, stop], planner=planner, timeout="5s").history.operations
+    operations = database("plain", [mute, stop], timeout="5s").history.operations
     waiting = [each for each in operations if each.invoked < 3 * SECOND // 2 and each.completed >= 2 * SECOND]
     assert {each.outcome == "ok" for each in waiting} == {arrives}
 
 
 def test_the_story_of_a_database_names_the_files_that_lost_changes(tmp_path: Path) -> None:
     schedule = faults("power", [("complete", "write")] * 3, SECOND * 2 // 3)
-    story = database("plain", schedule, directory=tmp_path / "run").record.story
+    story = database("forgetful", schedule, directory=tmp_path / "run").record.story
     assert "n1 is about to lose power, and the disk will lose unsynced changes of n1/" in "\n".join(story.lines())
 
 
 def test_the_events_say_when_the_power_fails_and_leave_out_faults_that_hit_nobody(tmp_path: Path) -> None:
     power = Fault(family="power", on="n1", at="1s", delay="300ms", lasts="1s")
     while_down = Fault(family="pause", on="n1", at="1500ms", lasts="100ms")
-    story = database("plain", [power, while_down], keys=5, directory=tmp_path / "run").record.story
+    story = database("forgetful", [power, while_down], keys=5, directory=tmp_path / "run").record.story
     events = [each for each in story.events if each.kind == "fault"]
     assert [((each.time - events[0].time) // MILLISECOND, each.text) for each in events] == [
         (0, "n1 is about to lose power"),

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import pytest
 
-from splitbrain import Fault, RunResult, run
+from splitbrain import Fault, RunResult, Trigger, run
 from splitbrain.support.units import SECOND
 
 pytestmark = [pytest.mark.servers, pytest.mark.slow]
@@ -63,13 +63,14 @@ def test_a_database_that_syncs_survives(system: str, installed: Installed, tmp_p
 @pytest.mark.parametrize("system", ["redis", "postgres", ZOOKEEPER])
 def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].weak, installed, tmp_path)
-    assert result.record.sentence.startswith("lost")
+    assert result.grade == "crashed" or result.record.sentence.startswith("lost"), "its files may be torn, too"
+    assert any("unsynced changes" in effect.detail for effect in result.record.effects)
 
 
 def test_etcd_serves_without_a_server_that_finds_damage(installed: Installed) -> None:
     """Each damage may be harmless, so there are several."""
     installed("etcd")
-    schedule = [Fault(family="corruption", on="n2", at=(1 + 2 * number) * SECOND, lasts="50ms") for number in range(5)]
+    schedule = [Fault(family="corruption", on="n2", at=(1 + 2 * number) * SECOND, lasts="900ms") for number in range(5)]
     result = run("etcd", workload="set", world="simulated", seed=1, rate=10, time="10s", schedule=schedule)
     assert result.grade == "valid", result.record.sentence
     assert result.record.liveness.met
@@ -79,8 +80,10 @@ def test_etcd_serves_without_a_server_that_finds_damage(installed: Installed) ->
 
 def test_postgres_sees_the_errors_of_its_syncs_and_loses_nothing(installed: Installed, tmp_path: Path) -> None:
     installed("postgres")
-    errors = Fault(family="files.errors", on="all", at="300ms", lasts="300ms", rate=0.2)
-    given = {"schedule": [errors], "time": "2s", "beyond_tolerance": True}
+    # Only the sync of one commit fails. Errors in the recovery from that may keep PostgreSQL down for the whole run.
+    asked, answered = Trigger(moment="invoke", type="add", after="300ms"), Trigger(moment="complete", type="add")
+    errors = Fault(family="files.errors", on="all", at=asked, until=answered, lasts="1s", rate=1.0)
+    given = {"schedule": [errors], "time": "2s", "clients": 1, "beyond_tolerance": True}
     result = run("postgres", tmp_path, workload="set", world="simulated", seed=1, **given)
     assert result.grade == "valid", result.record.sentence
     assert "PANIC:  could not fdatasync file" in (tmp_path / "nodes" / "n1.log").read_text()
