@@ -43,7 +43,7 @@ def search(flaw, runs, most):
 @pytest.mark.parametrize(
     ("flaw", "places"),
     [
-        ("unsynced-snapshot", ["sync"]),
+        pytest.param("unsynced-snapshot", ["sync"], marks=pytest.mark.long),
         pytest.param("hasty-recovery", ["new", "snapshot"], marks=pytest.mark.long),
     ],
 )
@@ -54,6 +54,7 @@ def test_a_flaw_is_found_and_placed(flaw, places, tmp_path):
     assert run(replace(store(flaw, seed=last.seed), plan=last.plan)).grade == "invalid"
 
 
+@pytest.mark.long
 def test_a_failure_that_any_power_failure_causes_has_no_place(tmp_path):
     *_, last = search("never-syncs", tmp_path, 4)
     assert (last.grade, last.place) == ("invalid", "")

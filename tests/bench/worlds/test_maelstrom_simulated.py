@@ -104,7 +104,7 @@ def test_a_run_is_replayed_and_a_changed_program_is_noticed(capsys: pytest.Captu
 
 @pytest.mark.slow
 def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path: Path) -> None:
-    counter = f"open({str(tmp_path / 'outside')!r}, 'ab', 0)"
+    counter = f"open({str(tmp_path / 'outside')!r}, 'a+b', 0)"
     result = simulated(echoing(f"-(file := {counter}).write(b'x') - file.tell()"), "run", servers=1)
     assert result.grade == "invalid"
     assert "a repeat differed" in result.record.again

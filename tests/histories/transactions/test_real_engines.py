@@ -132,7 +132,7 @@ def mariadb(_wanted: None) -> Iterator[Engine]:
     [
         ("serializable", "serializable"),
         ("repeatable read", "snapshot-isolation"),
-        ("read committed", "monotonic-atomic-view"),
+        pytest.param("read committed", "monotonic-atomic-view", marks=pytest.mark.long),
     ],
 )
 def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path) -> None:
@@ -144,7 +144,11 @@ def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path)
 @pytest.mark.servers
 @pytest.mark.parametrize(
     ("setting", "promised"),
-    [("serializable", "serializable"), ("repeatable read", "read-committed"), ("read uncommitted", "read-uncommitted")],
+    [
+        pytest.param("serializable", "serializable", marks=pytest.mark.long),
+        ("repeatable read", "read-committed"),
+        pytest.param("read uncommitted", "read-uncommitted", marks=pytest.mark.long),
+    ],
 )
 def test_mariadb(setting: str, promised: str, mariadb: Engine, tmp_path: Path) -> None:
     for workload, runs in RUNS:
