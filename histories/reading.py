@@ -94,6 +94,8 @@ class Reading(Struct, frozen=True):
     """The given options that name a word or an operation which this file does not have."""
     conditions: Mapping[str, str] = {}
     """Words in the field `ifmatch` that are no tags: `null` is no condition, and `absent` expects a missing key."""
+    literal: tuple[str, ...] = ()
+    """Words that mean what they say, but could mean something else, such as `release:fail`. Their options are shown."""
 
     @property
     def options(self) -> Options:
@@ -118,6 +120,7 @@ class Reading(Struct, frozen=True):
                     found["answers", f"{word(f)}:{said}"] = meaning
                 elif said != meaning:
                     found["answers", said] = meaning
+        found |= {("answers", key): key.rpartition(":")[2] for key in self.literal}
         found |= {("answers", said): meaning for said, meaning in self.spellings.items()}
         found |= {("answers", f"ifmatch:{said}"): meaning for said, meaning in self.conditions.items()}
         return found | {("f", f): ours for f, ours in self.names.items() if f != ours or f in self.doubted}

@@ -65,6 +65,19 @@ def test_printed_options_give_the_printed_verdicts(
     assert asked
 
 
+def test_a_word_that_is_taken_literally_is_printed_if_it_was_in_doubt(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    path = tmp_path / "history"
+    path.write_text(written("back.223", False).text)
+    run(["check", str(path), "--json"])
+    asked = json.loads(capsys.readouterr().out)
+    assert "release:fail=fail" in asked["reading"]["options"]
+    run(["check", str(path), "--json", *shlex.split(asked["reading"]["options"])])
+    answered = json.loads(capsys.readouterr().out)
+    assert (answered["grade"], answered["reading"]["options"]) == ("invalid", asked["reading"]["options"])
+
+
 @pytest.mark.slow
 def test_notations_differ_and_repeat() -> None:
     """The same seed writes the same file; all objects and containers occur, with valid histories and invalid ones."""

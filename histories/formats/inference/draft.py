@@ -41,7 +41,16 @@ class Draft:
             self.spellings,
             tuple(self._unused()),
             self.conditions,
+            tuple(self._literal()),
         )
+
+    def _literal(self) -> list[str]:
+        """The words that the user, or the first choice of a question, takes for what they say."""
+        decided = {(flag, key): meaning for (flag, key), meaning in self.options.items() if key in self.used}
+        for question in self.questions.values():
+            decided |= next(iter(question.choices.values()), {})
+        answers = {key: meaning for (flag, key), meaning in decided.items() if flag == "answers"}
+        return [key for key, meaning in answers.items() if key.rpartition(":")[2] == meaning]
 
     def _unused(self) -> Iterator[tuple[str, str]]:
         """The options for absent words and operations. One that repeats the usual meaning is no mistake.
