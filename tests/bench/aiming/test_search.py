@@ -131,7 +131,7 @@ def test_an_aimed_run_keeps_to_the_given_time():
 
 def test_an_interrupted_aimed_run_is_kept(tmp_path):
     def interrupt(progress):
-        if progress.operations > 10:
+        if progress.phase == "faults" and progress.operations > 10:
             raise KeyboardInterrupt
 
     test = store("none")
