@@ -153,15 +153,17 @@ def is_never_written(history: History, text: str) -> bool:
 
 def is_before_write(history: History, text: str) -> bool:
     said = re.fullmatch(
-        SEES + r", but the (only|first) operation that writes (\w+) was not invoked until ([\d.]+) s", text
+        SEES + r", but the (only|first) operation that writes (\w+)(, apart from refused ones,)? "
+        r"was not invoked until ([\d.]+) s",
+        text,
     )
     if not said:
         return False
     reader = at(history, said[1], said[3])
     assert saw(reader) == said[2] == said[5]
-    attempts = writers(history, said[2])
+    attempts = writers(history, said[2], refused=not said[6])
     assert all(reader.precedes(attempt) for attempt in attempts)
-    assert min(attempt.invoked for attempt in attempts) == round(float(said[6]) * 1e9)
+    assert min(attempt.invoked for attempt in attempts) == round(float(said[7]) * 1e9)
     assert (len(attempts) == 1) == (said[4] == "only")
     return True
 
