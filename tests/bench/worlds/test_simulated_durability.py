@@ -84,7 +84,7 @@ def database(variant: str, schedule: list[Fault], **options: Any) -> RunResult:
 
 @pytest.mark.parametrize(("family", "grade"), [("kill", "valid"), ("power", "invalid")])
 def test_a_database_loses_unsynced_writes_only_with_the_power(family: str, grade: str) -> None:
-    result = database("forgetful", faults(family, [("complete", "write")] * 3, SECOND * 2 // 3))
+    result = database("forgiving", faults(family, [("complete", "write")] * 3, SECOND * 2 // 3))
     assert result.grade == grade, result.record.sentence
 
 
@@ -99,14 +99,14 @@ def test_answers_that_wait_behind_a_cut_are_lost_with_the_power(family: Any, arr
 
 def test_the_story_of_a_database_names_the_files_that_lost_changes(tmp_path: Path) -> None:
     schedule = faults("power", [("complete", "write")] * 3, SECOND * 2 // 3)
-    story = database("forgetful", schedule, directory=tmp_path / "run").record.story
+    story = database("forgiving", schedule, directory=tmp_path / "run").record.story
     assert "n1 is about to lose power, and the disk will lose unsynced changes of n1/" in "\n".join(story.lines())
 
 
 def test_the_events_say_when_the_power_fails_and_leave_out_faults_that_hit_nobody(tmp_path: Path) -> None:
     power = Fault(family="power", on="n1", at="1s", delay="300ms", lasts="1s")
     while_down = Fault(family="pause", on="n1", at="1500ms", lasts="100ms")
-    story = database("forgetful", [power, while_down], keys=5, directory=tmp_path / "run").record.story
+    story = database("forgiving", [power, while_down], keys=5, directory=tmp_path / "run").record.story
     events = [each for each in story.events if each.kind == "fault"]
     assert [((each.time - events[0].time) // MILLISECOND, each.text) for each in events] == [
         (0, "n1 is about to lose power"),

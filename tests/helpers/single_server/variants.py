@@ -104,7 +104,7 @@ stalling = replace(system, database=deaf, fault_model=replace(system.fault_model
 temporary = replace(system, database=Temporary("test -e /tmp/registerd.prepared && exec {server}"))
 on_ipv6 = replace(system, database=Scripted(f"{sys.executable} -ISc 'import socket; socket.socket(socket.AF_INET6)'"))
 brittle = replace(system, database=Scripted("test -e started && exit 3; touch started; exec {server}"))
-forgetful = replace(system, database=Scripted("find . -type f -empty -delete; exec {server}"))
+forgiving = replace(system, database=Scripted("find . -type f -empty -delete; exec {server}"))
 """A power failure may leave the server's file empty. It then starts without its data, and does not crash."""
 mapping = replace(system, database=Scripted(f"{sys.executable} -ISc '{MAP}'; exec {{server}}"))
 spinning = replace(system, database=Scripted(f"{sys.executable} -ISc '{SPIN}'; exec {{server}}"))
