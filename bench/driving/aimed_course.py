@@ -59,6 +59,8 @@ class AimedCourse:
         self._requests, self._generator = requests, Backoff(requests)
         self._now = self._end = self._disturbed = 0
         """`_disturbed` is when a fault last began or ended."""
+        self._reunited = 0
+        """When a move last gave a server back. Until then, that server's clients had a reason to wait."""
         self._may_idle = True
         self._outbox: list[Action] = []
         self._steps = self._course()
@@ -78,7 +80,8 @@ class AimedCourse:
 
     def actions(self, now: int) -> list[Action]:
         self._now = now
-        self.aimer.is_stalled = now - self._requests.served_since > STALL and bool(self.aimer.faults)
+        waited = now - max(self._requests.served_since, self._reunited)
+        self.aimer.is_stalled = waited > STALL and bool(self.aimer.faults)
         if now >= self._end:
             self.end()
         while self._until is not None and not self._outbox and (now >= self._until.time or self._until.condition()):
@@ -160,7 +163,7 @@ class AimedCourse:
         cut = self._inject(family="partition", shape="isolate", on=old, lasts=HOUR)
         yield Until(self._now + self._failover, lambda: self._leader(but=old))
         yield from self._serve(4)
-        self._outbox.append(Undo(cut))
+        self._undo(cut)
         yield from self._sleep(SECOND)
 
     def _idle(self) -> Steps:
@@ -194,7 +197,7 @@ class AimedCourse:
         yield from self._burst()
         if "idle" in self._aim.moves:
             yield from self._idle()
-        self._outbox.append(Undo(away))
+        self._undo(away)
         yield from self._sleep(SECOND)
 
     def _depend(self) -> Steps:
@@ -211,13 +214,13 @@ class AimedCourse:
         first = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=HOUR)
         yield from self._serve(BURST // 5)
         second = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=HOUR)
-        self._outbox.append(Undo(first))
+        self._undo(first)
         for _ in range(2):  # The first restart may only repair or remove files, and the second finds what is left.
             self._inject(family="kill", on=survivor, lasts=DOWN)
             yield from self._sleep(2 * SECOND)
         yield Until(self._now + self._patience, lambda: self._requests.has_read_all)
         yield from self._serve(BURST // 10)
-        self._outbox.append(Undo(second))
+        self._undo(second)
         yield from self._sleep(SECOND)
 
     @property
@@ -229,6 +232,10 @@ class AimedCourse:
         fault = Fault(unit=next(self._units), at=self._now, **fields)
         self._outbox.append(Inject(fault))
         return fault.unit
+
+    def _undo(self, unit: int) -> None:
+        self._outbox.append(Undo(unit))
+        self._reunited = self._now
 
     def _sleep(self, time: int) -> Steps:
         yield Until(self._now + time)
