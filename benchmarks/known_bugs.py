@@ -8,8 +8,9 @@ used up. These are the seconds of whole runs and of all processes, the servers i
 The servers are installed in FOLDER/servers; if one is missing, a line says how to install it. Each run adds a line to
 FOLDER/results.jsonl, so the same command goes on after an interrupt. Runs in real time are kept in FOLDER/runs.
 
-`aimed` searches as `splitbrain run --until-failure` does, with every second run aimed. Its seconds include the repeats
-that find the place of a failure. An aimed search that was interrupted begins anew.
+`aimed` searches as `splitbrain run --until-failure` does, with every second run aimed. Its seconds end with the
+first run that shows the symptom. They include the repeats that place other failures, which the search then avoids. An
+aimed search that was interrupted begins anew.
 """
 
 import ctypes
@@ -25,11 +26,13 @@ from typing import Any
 import click
 import msgspec
 import symptoms
+from msgspec.structs import replace
 
 from splitbrain import RunResult, Test, run
 from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.job import Job, carry_out
 from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.worlds.databases.programs import versions
 from splitbrain.errors import ContractError, SplitbrainError, UsageError
@@ -159,13 +162,21 @@ def aimed_search(bug: KnownBug, test: Test, limit: float) -> list[Attempt]:
     with TemporaryDirectory() as runs:
         jobs = AimedJobs(plan.tests, Path(runs))
         while outcome(made, limit) == NOT_FINISHED:
-            before, results = cpu_seconds(), list[RunResult]()
-            row = carry_out(jobs.aimed(plan.job(len(made))), tell=results.append)
-            if not results:
-                raise ContractError(row.sentence)
+            job = jobs.aimed(plan.job(len(made)))
+            row, tried = carried_out(bug, replace(job, blames=False))
+            if job.blames and row.found_by and not tried.shows_bug:
+                row, tried = carried_out(bug, job)
             jobs.tell(row)
-            made.append(attempt_of(bug, "aimed", results[0], cpu_seconds() - before))
+            made.append(tried)
     return made
+
+
+def carried_out(bug: KnownBug, job: Job) -> tuple[Row, Attempt]:
+    before, results = cpu_seconds(), list[RunResult]()
+    row = carry_out(job, tell=results.append)
+    if not results:
+        raise ContractError(row.sentence)
+    return row, attempt_of(bug, "aimed", results[0], cpu_seconds() - before)
 
 
 def attempt(bug: KnownBug, test: Test, folder: Path) -> Attempt:

@@ -81,6 +81,11 @@ def unserved_after_power_failure(run: RunResult) -> bool:
     return run.found_by == ("liveness",) and bool(_periods(run, "power"))
 
 
+def cluster_forgotten(run: RunResult) -> bool:
+    """A server of RedisRaft runs, and says for good that it belongs to no cluster."""
+    return "liveness" in run.found_by and "NOCLUSTER" in run.record.sentence
+
+
 def _crashed_with(run: RunResult, *texts: str) -> bool:
     return any(text in crash.sentence for crash in run.record.crashes for text in texts if not crash.excuse)
 
