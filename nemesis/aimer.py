@@ -14,7 +14,7 @@ from .fault import Fault, Trigger
 from .levers import Seen
 from .plan import Aim
 from .selection import limit
-from .sites import is_at_sync, rank
+from .sites import is_at_sync, rank, rare_step
 
 DOWN: Final = 100 * MILLISECOND
 """How long a server stays down. It usually repeats its operation after the restart, and gets one step further."""
@@ -37,6 +37,8 @@ class Aimer:
         self.level = median_low([tries + rank(site) for site, tries in aim.tried] or [1])
         self.is_stalled = False
         """Set while clients wait in vain. Faults at further servers would then only hide the cause."""
+        self.interrupted = ""
+        """The rare step before which the last server was stopped, until that server comes to the step again."""
         self._aim = aim
         self._model = model
         self._groups: Mapping[str, str] = {}
@@ -63,11 +65,13 @@ class Aimer:
     def choose(self, server: str, site: str, now: int) -> Fault | None:
         """The server has come to a site. Returns the fault that is to begin there, if any."""
         self._visits[server, site].append(now)
+        if (server, rare_step(site)) == (self.last_server, self.interrupted):
+            self.interrupted = ""
         family = self._family_at(server, site)
         if family is None or not self._may_stop(server, now) or not self._wants(server, site):
             return None
         self._tried[site] += 1
-        self._chosen_at = now
+        self._chosen_at, self.interrupted = now, rare_step(site)
         self.faults.append(self._fault(family, server, site))
         return self.faults[-1]
 

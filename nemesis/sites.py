@@ -96,6 +96,12 @@ def is_at_sync(site: str) -> bool:
     return site.startswith("sync ") or site.endswith(" > sync")
 
 
+def rare_step(site: str) -> str:
+    """The step that a server is about to take, such as `remove log.#`; "" if it is an ordinary write or a sync."""
+    _, is_rare, step = site.rpartition("> ")
+    return step if is_rare and step not in (ORDINARY, "sync") else ""
+
+
 def rank(site: str) -> int:
     """0 for the sites at which bugs are likeliest, else 1.
 

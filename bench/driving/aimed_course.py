@@ -33,7 +33,9 @@ FEW: Final = 4
 PATIENCE: Final = 20 * SECOND
 """The least time that the system gets to elect a leader, or to serve again."""
 STALL: Final = 5 * SECOND
-"""Clients that were not served for so long wait in vain."""
+"""Clients that are not served for so long after the last fault wait in vain."""
+REJOIN: Final = 3 * SECOND
+"""The time within which a restarted server takes up the operation in which it was stopped, if it does so at all."""
 HOUR: Final = 3600 * SECOND
 IDLE: Final = 30 * HOUR
 """More than a day, so that daily timers run out too."""
@@ -59,8 +61,6 @@ class AimedCourse:
         self._requests, self._generator = requests, Backoff(requests)
         self._now = self._end = self._disturbed = 0
         """`_disturbed` is when a fault last began or ended."""
-        self._reunited = 0
-        """When a move last gave a server back. Until then, that server's clients had a reason to wait."""
         self._may_idle = True
         self._outbox: list[Action] = []
         self._steps = self._course()
@@ -80,7 +80,7 @@ class AimedCourse:
 
     def actions(self, now: int) -> list[Action]:
         self._now = now
-        waited = now - max(self._requests.served_since, self._reunited)
+        waited = now - max(self._requests.served_since, self._disturbed)
         self.aimer.is_stalled = waited > STALL and bool(self.aimer.faults)
         if now >= self._end:
             self.end()
@@ -145,6 +145,7 @@ class AimedCourse:
         """Wait until all is well for a second, or in vain."""
         last = self._disturbed
         yield Until(last + SECOND)
+        yield Until(last + REJOIN, lambda: not self.aimer.interrupted)
         yield Until(last + self._patience, lambda: self._disturbed != last or self._is_calm())
         if self._disturbed != last:
             yield from self._calm()
@@ -163,7 +164,7 @@ class AimedCourse:
         cut = self._inject(family="partition", shape="isolate", on=old, lasts=HOUR)
         yield Until(self._now + self._failover, lambda: self._leader(but=old))
         yield from self._serve(4)
-        self._undo(cut)
+        self._outbox.append(Undo(cut))
         yield from self._sleep(SECOND)
 
     def _idle(self) -> Steps:
@@ -197,7 +198,7 @@ class AimedCourse:
         yield from self._burst()
         if "idle" in self._aim.moves:
             yield from self._idle()
-        self._undo(away)
+        self._outbox.append(Undo(away))
         yield from self._sleep(SECOND)
 
     def _depend(self) -> Steps:
@@ -214,13 +215,13 @@ class AimedCourse:
         first = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=HOUR)
         yield from self._serve(BURST // 5)
         second = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=HOUR)
-        self._undo(first)
+        self._outbox.append(Undo(first))
         for _ in range(2):  # The first restart may only repair or remove files, and the second finds what is left.
             self._inject(family="kill", on=survivor, lasts=DOWN)
             yield from self._sleep(2 * SECOND)
         yield Until(self._now + self._patience, lambda: self._requests.has_read_all)
         yield from self._serve(BURST // 10)
-        self._undo(second)
+        self._outbox.append(Undo(second))
         yield from self._sleep(SECOND)
 
     @property
@@ -232,10 +233,6 @@ class AimedCourse:
         fault = Fault(unit=next(self._units), at=self._now, **fields)
         self._outbox.append(Inject(fault))
         return fault.unit
-
-    def _undo(self, unit: int) -> None:
-        self._outbox.append(Undo(unit))
-        self._reunited = self._now
 
     def _sleep(self, time: int) -> Steps:
         yield Until(self._now + time)
