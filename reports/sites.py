@@ -30,6 +30,8 @@ class RunSites(Struct, frozen=True, kw_only=True, omit_defaults=True):
     has_sites: bool = False
     minds_idle: bool = False
     """Whether a server failed or ended only because time was skipped."""
+    minds_large_values: bool = False
+    """Whether the system has failed with large values although there was no fault."""
 
 
 @dataclass

@@ -7,8 +7,10 @@ from msgspec.structs import replace
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.plan import Aim, Move, Outline, Plan
 from splitbrain.nemesis.selection import PLANNER, allowed, is_swarm, parse
+from splitbrain.systems import large_values
 from splitbrain.systems.random_streams import stream
 
+from ..definition import catalogue
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
 from ..worlds.choice import kind_of_test
@@ -16,6 +18,8 @@ from .site_table import SiteTable
 
 MOST: Final = 16
 """The number of aimed faults in a run. More would save starts of servers, but delay the verdict and the blame."""
+SMALL_RUNS: Final = 2
+"""After so many runs, half of the runs have large values. These cost more, but reach compactions and new files."""
 ORDER: Final[tuple[Move, ...]] = ("depose", "idle", "burst", "restart", "lag", "blackout", "depend")
 LATER: Final = ("blackout", "depend")
 """The moves that cost much and show few new sites. The first run of a search does without them."""
@@ -50,7 +54,9 @@ def first_aim(test: Test) -> Aim | None:
     if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
         power, names = kill, names - {"power"}
     moves = tuple(move for move in ORDER if names.issuperset(NEEDS.get(move, ())))
-    return Aim(moves, kill, power, MOST) if kill or power else None
+    has_sizes = "large" in catalogue.options(system, test.workload).get(large_values.OPTION, ())
+    may_enlarge = has_sizes and large_values.OPTION not in dict(test.options)
+    return Aim(moves, kill, power, MOST, enlarges_values=may_enlarge) if kill or power else None
 
 
 def aimed(test: Test, first: Aim, table: SiteTable) -> Test:
@@ -60,7 +66,9 @@ def aimed(test: Test, first: Aim, table: SiteTable) -> Test:
         stream(test.seed, "nemesis", "moves").shuffle(moves)
     else:
         moves = [move for move in moves if move not in LATER]
-    aim = replace(
-        first, moves=tuple(moves), tried=tuple(sorted(table.tried.items())), spared=tuple(sorted(table.failing))
-    )
-    return replace(test, plan=Plan((), Outline(test.time), aim=aim))
+    may_enlarge = first.enlarges_values and table.may_enlarge and table.runs >= SMALL_RUNS
+    enlarges = may_enlarge and stream(test.seed, "nemesis", "values").random() < 1 / 2
+    tried, spared = tuple(sorted(table.tried.items())), tuple(sorted(table.failing))
+    aim = replace(first, moves=tuple(moves), tried=tried, spared=spared, enlarges_values=enlarges)
+    options = (*test.options, (large_values.OPTION, "large")) if enlarges else test.options
+    return replace(test, options=options, plan=Plan((), Outline(test.time), aim=aim))

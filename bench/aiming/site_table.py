@@ -28,6 +28,8 @@ class SiteTable:
     failing: set[str] = field(default_factory=set)
     may_idle: bool = True
     """False once a server has failed or ended only because time was skipped."""
+    may_enlarge: bool = True
+    """False once the system has failed with large values although there was no fault."""
     runs: int = 0
     has_sites: bool = False
     """Whether a server has changed a file in one of these runs."""
@@ -37,6 +39,7 @@ class SiteTable:
         self.tried.update(run.tried)
         self.failing.update(run.blamed[-1:])
         self.may_idle &= not run.minds_idle
+        self.may_enlarge &= not run.minds_large_values
         self.has_sites |= run.has_sites
 
 

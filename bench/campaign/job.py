@@ -105,12 +105,13 @@ def _run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[RunResu
 
 def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[RunResult, RunSites | None]:
     """The sites are those of the first run, and the result is that of the run which is blamed, and kept."""
-    from ..aiming.blame import Blamed, blame  # Most jobs do without it.
+    from ..aiming.blame import Blamed, blame  # Most jobs do without these.
+    from ..aiming.value_size import with_fitting_values
 
     def repeat(test: Test) -> RunResult:
         return run(test, None, progress, Budget(*job.budget))
 
-    first = repeat(job.test)
+    first = with_fitting_values(job.test, repeat)
     found = Blamed(first)
     if first.found_by:
         with suppress(KeyboardInterrupt):  # The verdict holds.
@@ -120,7 +121,8 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
         result = _kept(job, result, Path(job.directory).with_name(run_id(result.test)), progress)
     sites = sites_of(first) or RunSites()
     blamed = () if result.plan.aim is None else result.plan.aim.blamed
-    return result, replace(sites, blamed=blamed, minds_idle=sites.minds_idle or found.minds_idle)
+    minds_idle, minds_large_values = sites.minds_idle or found.minds_idle, first.test.options != job.test.options
+    return result, replace(sites, blamed=blamed, minds_idle=minds_idle, minds_large_values=minds_large_values)
 
 
 def _kept(job: Job, result: RunResult, wanted: Path, progress: Callable[[Progress], None] | None) -> RunResult:
@@ -170,6 +172,7 @@ def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
     passed = record.grade == "valid"
     return replace(
         without_result(job, record.grade, record.sentence),
+        options=result.test.options,
         cause=cause(result),
         found_by=result.found_by,
         operations=len(result.history.operations),

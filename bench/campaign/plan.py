@@ -54,7 +54,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     def job_of(self, row: Row) -> Job:
         """The job that repeats the run of a row."""
         job = self.job(row.number)
-        return job if row.plan is None else replace(job, test=replace(job.test, plan=row.plan))
+        return job if row.plan is None else replace(job, test=replace(job.test, options=row.options, plan=row.plan))
 
     def left(self, done: Container[int]) -> Iterator[Job]:
         """The tests that are still to be run."""

@@ -121,7 +121,8 @@ class Search:
         """Where a run was kept. One that was interrupted before it had a result cannot say which name it took."""
         if row.directory:
             return [Path(row.directory)]
-        wanted = place(self._series.runs, self._campaign, replace(self._first.test, seed=row.seed, plan=row.plan))
+        test = replace(self._first.test, seed=row.seed, options=row.options, plan=row.plan)
+        wanted = place(self._series.runs, self._campaign, test)
         return list(wanted.parent.glob(f"{wanted.name}*"))
 
     def _tell(self, row: Row) -> None:

@@ -1,6 +1,7 @@
 """The aimed search on a small real server: it finds each flaw, names its place, and leaves the correct server alone."""
 
 import json
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -150,3 +151,32 @@ def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):
     assert "log: interrupted create" in printed
     (kept,) = Path("runs/night").glob("*/plan.json")
     assert f"splitbrain replay {kept.parent}" in printed
+
+
+def enlarged(test):
+    """An aimed job of the test for which the search has chosen large values."""
+    tests = (aimed(replace(test, seed=seed), first_aim(test), SiteTable(runs=2)) for seed in count(1))
+    return Job(test=next(each for each in tests if each.plan.aim.enlarges_values), blames=True)
+
+
+def test_a_server_that_takes_no_large_values_gets_small_ones():
+    row = carry_out(enlarged(store("none", time="2s")))
+    assert (row.grade, row.sites.minds_large_values, dict(row.options)) == ("valid", True, {"flaw": "none"})
+    table = SiteTable(runs=2)
+    table.add(row.sites)
+    test = store("none")
+    assert not any(
+        aimed(replace(test, seed=seed), first_aim(test), table).plan.aim.enlarges_values for seed in range(20)
+    )
+
+
+def test_large_values_reach_a_server_whose_adapter_knows_nothing_of_them(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(Path(__file__).resolve().parents[2] / "helpers" / "single_server")
+    test = Test(
+        "registers:system", world="simulated", keys=1, faults="none", operations=20, options={"values": "large"}
+    )
+    result = run(test, tmp_path / "run", keep_data=True)
+    assert result.grade == "valid"
+    assert {type(each.output) for each in result.history.operations if each.f == "read"} <= {int, type(None)}
+    (file,) = (tmp_path / "run").rglob("registers.json")
+    assert file.stat().st_size > 100_000

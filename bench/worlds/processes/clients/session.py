@@ -9,7 +9,9 @@ from typing import Final, Protocol
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
 from splitbrain.systems.database import Connection, Database, Dial, Refused, Site, Unknown, end, outcome_of
+from splitbrain.systems.large_values import small_value, with_large_values
 
 from ...actions import Completed
 from ...crash import out_of_files
@@ -64,7 +66,7 @@ class Session:
         self._sends_to(self.server)
         started = monotonic_ns()
         try:
-            output = connection.invoke(op)
+            output = self._invoke(connection, op)
         except Exception as error:
             self.span = started, monotonic_ns()
             reason = self._reason(error)
@@ -92,6 +94,12 @@ class Session:
     @property
     def _reconnects(self) -> bool:
         return bool(getattr(self._connection, "reconnects", False))
+
+    def _invoke(self, connection: Connection, op: Invocation) -> Value:
+        assert self.site is not None
+        if self.site.has_large_values:
+            return small_value(connection.invoke(with_large_values(op)))
+        return connection.invoke(op)
 
     def _connect(self) -> Connection:
         assert self.site is not None

@@ -1,0 +1,43 @@
+"""The option `values=large`: servers get strings of 100 kB in place of numbers, so that their files fill quickly.
+
+    the history has    write x 7                          read x → 7
+    the adapter gets   write x "7 f0a9c1…" (100 kB)       read x → "7 f0a9c1…"
+
+The padding follows from the number, and cannot be compressed much. So a value that was torn or mixed shows too.
+"""
+
+from hashlib import shake_128
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
+OPTION: Final = "values"
+SIZES: Final = ("small", "large")
+WORKLOADS: Final = ("register", "readers", "read_write")
+"""The workloads whose values mean nothing to a server."""
+LENGTH: Final = 100_000
+QUOTED: Final = 20
+"""The number of characters that the history keeps of a damaged value."""
+
+
+def with_large_values(op: Invocation) -> Invocation:
+    return replace(op, input=_padded(op.input))
+
+
+def small_value(output: Value) -> Value:
+    """The number for which an answer stands. A damaged value becomes a short string that nobody has written."""
+    if not isinstance(output, str):
+        return output
+    number = output[:QUOTED].partition(" ")[0]
+    if number.isdecimal() and output == _padded(int(number)):
+        return int(number)
+    return f"{output[:QUOTED]}… (damaged, {len(output):,} characters)"
+
+
+def _padded(value: Value) -> Value:
+    if isinstance(value, tuple):
+        return tuple(map(_padded, value))
+    return value if value is None else f"{value} {shake_128(str(value).encode()).hexdigest(LENGTH // 2)}"
