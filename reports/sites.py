@@ -27,6 +27,8 @@ class RunSites(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The operations that these faults prevented."""
     blamed: tuple[str, ...] = ()
     """The sites that the run's failure needs."""
+    needs_earlier_faults: bool = False
+    """Whether faults at the blamed sites alone do not repeat the failure."""
     has_sites: bool = False
     minds_idle: bool = False
     """Whether a server failed or ended only because time was skipped."""

@@ -90,9 +90,10 @@ def _with_place(result: RunResult, repeats: _Repeats) -> Blamed:
     guess = max(1, sum((each.started or 0) <= _time_of_failure(result) for each in faults))
     if alone := _alone(faults[:guess], repeats):
         return alone
-    passes, fails, count = 0, len(faults), guess - 1
+    passes, fails = 0, len(faults)
+    likeliest = iter((guess - 1, guess, guess - 2))
     while fails - passes > 1:
-        count = count if passes < count < fails else (passes + fails) // 2
+        count = next((each for each in likeliest if passes < each < fails), (passes + fails) // 2)
         if (shorter := repeats.failing(most=count)) is not None:
             fails, result = count, shorter
         else:

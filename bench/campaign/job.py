@@ -119,10 +119,15 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
     result = found.result
     if job.directory is not None and result.grade != "valid":
         result = _kept(job, result, Path(job.directory).with_name(run_id(result.test)), progress)
-    sites = sites_of(first) or RunSites()
-    blamed = () if result.plan.aim is None else result.plan.aim.blamed
-    minds_idle, minds_large_values = sites.minds_idle or found.minds_idle, first.test.options != job.test.options
-    return result, replace(sites, blamed=blamed, minds_idle=minds_idle, minds_large_values=minds_large_values)
+    sites, aim = sites_of(first) or RunSites(), result.plan.aim
+    assert aim is not None
+    return result, replace(
+        sites,
+        blamed=aim.blamed,
+        needs_earlier_faults=bool(aim.blamed) and not aim.only,
+        minds_idle=sites.minds_idle or found.minds_idle,
+        minds_large_values=first.test.options != job.test.options,
+    )
 
 
 def _kept(job: Job, result: RunResult, wanted: Path, progress: Callable[[Progress], None] | None) -> RunResult:

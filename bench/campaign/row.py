@@ -80,8 +80,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def place(self) -> str:
-        """The sites that the failure needs; "" if it needs none, or they are not known."""
-        return "" if self.sites is None else ", then ".join(self.sites.blamed)
+        """The sites that alone repeat the failure; "" if none are known."""
+        return "" if self.sites is None or self.sites.needs_earlier_faults else ", then ".join(self.sites.blamed)
 
     @property
     def passed(self) -> bool:

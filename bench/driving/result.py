@@ -76,7 +76,8 @@ def with_place(record: RunRecord, blamed: int) -> RunRecord:
     at_points = [effect for effect in record.effects if effect.place is not None]
     if record.grade not in ("invalid", "crashed") or not (blamed and at_points):
         return record
-    return replace(record, place=place_sentence(at_points[-blamed:]))
+    doubt = ". That alone does not repeat the failure, so the place may be chance" if at_points[:-blamed] else ""
+    return replace(record, place=place_sentence(at_points[-blamed:]) + doubt)
 
 
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:
