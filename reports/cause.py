@@ -123,7 +123,7 @@ def _without_gaps(text: str) -> str:
 
 
 def _of_invariant(finding: Finding) -> str:
-    if finding.is_assertion:  # Its message names it. The details differ from run to run.
+    if finding.is_assertion or finding.is_check:  # Its name says it all. The details differ from run to run.
         return finding.monitor
     return f"{finding.monitor}: {alike(finding.sentence, (finding.node,))}"
 

@@ -22,6 +22,8 @@ def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
         return headline(record)
     if violation.kind == "invariant":
         reason = violation.heading + ("" if violation.found_by == HANDOUT else " broken")
+    elif violation.kind == "check":
+        reason = f"{violation.heading} failed"
     elif violation.kind in ("crash", "checker", "liveness"):
         reason = clipped(plain(violation.title.partition("; ")[0], 1_000), 160)
     else:

@@ -40,7 +40,7 @@ class JudgedRun:
         match self.violation and self.violation.kind:
             case "crash":
                 return next(crash.time for crash in self.record.crashes if not crash.excuse)
-            case "invariant":
+            case "invariant" | "check":
                 return self.record.findings[0].time
             case "liveness":
                 return self.record.liveness.since

@@ -181,7 +181,12 @@ def _claim(violation: Violation) -> str:
         return f"it had to be {either(violation.allowed)}"
     if violation.found_by == HANDOUT:
         return "then the case fails"
-    claims = {"invariant": "the invariant breaks", "crash": "the node crashes", "liveness": "no success follows"}
+    claims = {
+        "invariant": "the invariant breaks",
+        "check": "the check fails",
+        "crash": "the node crashes",
+        "liveness": "no success follows",
+    }
     return claims.get(violation.kind, "this answer does not fit")
 
 

@@ -27,7 +27,8 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """An invariant that a monitor saw broken, at a node, at a time (nanoseconds).
 
     For an assertion inside a server, `monitor` is its message. Its `location` (such as `store.py:25`) and its
-    `function` are "" if the server did not write them.
+    `function` are "" if the server did not write them. For a failed `Check`, `monitor` is its name, and `sentence`
+    its output.
     """
 
     monitor: str
@@ -37,11 +38,17 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_assertion: bool = False
     location: str = ""
     function: str = ""
+    is_check: bool = False
 
     @property
     def name(self) -> str:
         """The invariant within a sentence: `one-vote`, or `“the log has no gaps”`."""
         return f"“{self.monitor}”" if self.is_assertion else self.monitor
+
+    @property
+    def title(self) -> str:
+        """What went wrong: `invariant one-vote broken`, or `check all_paid failed`."""
+        return f"check {self.name} failed" if self.is_check else f"invariant {self.name} broken"
 
 
 class Crash(msgspec.Struct, frozen=True, kw_only=True):

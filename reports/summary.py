@@ -101,8 +101,8 @@ def finding_lines(record: "RunRecord") -> Iterator[Line]:
     """The invariants that were broken."""
     clock = TimeFormat(record.started_at)
     for finding in record.findings:
-        where = f"{finding.node}, {clock.at(finding.time)}"
-        yield Line(f"invariant {finding.name} broken ({where}): {plain(finding.sentence, 1_000)}", "bad")
+        where = clock.at(finding.time) if finding.is_check else f"{finding.node}, {clock.at(finding.time)}"
+        yield Line(f"{finding.title} ({where}): {plain(finding.sentence, 1_000)}", "bad")
 
 
 def story_lines(record: "RunRecord") -> Iterator[Line]:

@@ -57,7 +57,7 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
         """The kind, with the name of the invariant or checker where the kind alone says little."""
         if self.found_by == HANDOUT:
             return "failed lab case"
-        if self.kind not in ("invariant", "checker"):
+        if self.kind not in ("invariant", "check", "checker"):
             return self.kind
         is_phrase = " " in self.found_by  # as the message of an assertion is
         return f"{self.kind} “{self.found_by}”" if is_phrase else f"{self.kind} {self.found_by}"
@@ -80,7 +80,8 @@ def _violations(record: RunRecord, history: History, verdicts: Sequence[Verdict]
             where, frames = crash.node or None, crash.traceback
             yield Violation(kind="crash", found_by="crash", sentence=crash.sentence, node=where, evidence=frames)
     for finding in record.findings:
-        yield Violation(kind="invariant", found_by=finding.monitor, sentence=finding.sentence, node=finding.node)
+        kind = "check" if finding.is_check else "invariant"
+        yield Violation(kind=kind, found_by=finding.monitor, sentence=finding.sentence, node=finding.node)
     for verdict in verdicts:
         for evidence in named_operations([verdict], history):
             wrong = next(each for each in evidence.operations if each.index == evidence.culprit)

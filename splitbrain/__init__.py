@@ -72,6 +72,7 @@ if TYPE_CHECKING:
     from .nemesis.plan import Plan as Plan
     from .reports.record import RunRecord as RunRecord
     from .support.units import SECOND as SECOND
+    from .systems.database import Check as Check
     from .systems.database import Connection as Connection
     from .systems.database import Database as Database
     from .systems.database import Group as Group
@@ -120,7 +121,7 @@ _MODULES = {
     "nemesis.plan": ("Aim", "Outline", "Plan"),
     "reports.record": ("RunRecord",),
     "support.units": ("SECOND",),
-    "systems.database": ("Connection", "Database", "Group", "Program", "Refused", "Site", "Unknown"),
+    "systems.database": ("Check", "Connection", "Database", "Group", "Program", "Refused", "Site", "Unknown"),
     "systems.external.declare": ("external",),
     "systems.node": ("ClientNode", "Context", "Message", "Node", "Storage"),
     "bench.worlds.services.declare": ("service",),
@@ -131,6 +132,7 @@ _HOME = {name: module for module, names in _MODULES.items() for name in names}
 _LATER = {
     "ANY",
     "Aim",
+    "Check",
     "SECOND",
     "minority",
     "Group",

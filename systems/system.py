@@ -307,6 +307,13 @@ class Monitor(Protocol):
     def observe(self, state: Any, event: Any, node: Any, node_id: str) -> object | Broken: ...
 
 
+class NamedWorkload(Protocol):
+    """A `splitbrain.Workload`."""
+
+    @property
+    def name(self) -> str: ...
+
+
 @dataclass(frozen=True)
 class Bug:
     """A planted bug: what it breaks, in one sentence, and the public finding or lab mistake it is modelled on."""
@@ -330,7 +337,8 @@ class System:
     the servers if they already run.
 
     `isolation` is the level by which its transactions are judged, or a level for each value of its option `isolation`.
-    `adapters` take the place of `database` for some workloads, by the name of the workload.
+    `adapters` take the place of `database` for some workloads, by the name of the workload. `own_workloads` has those
+    of the `workloads` that were given as objects.
     """
 
     name: str
@@ -349,6 +357,7 @@ class System:
     isolation: str | Mapping[str, str] = "strict-serializable"
     adapters: Mapping[str, Database] = field(default_factory=dict)
     cluster: RunningCluster | None = None
+    own_workloads: Mapping[str, "NamedWorkload"] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         """Take a single workload. Raises UsageError for a fault model or monitors that are none."""

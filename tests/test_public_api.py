@@ -14,6 +14,7 @@ NAMES = [
     "Budget",
     "Bug",
     "Calls",
+    "Check",
     "Checker",
     "ClientNode",
     "Completion",
@@ -90,6 +91,7 @@ NAMES = [
 LATER = {
     "ANY",
     "Aim",
+    "Check",
     "Group",
     "SECOND",
     "minority",

@@ -48,7 +48,7 @@ def first_aim(test: Test) -> Aim | None:
     names = {*parse(test.faults, model)}
     if is_swarm(test.faults):
         names |= {"power", "kill"}.intersection(allowed(model))
-        names |= {"idle"} if ":" not in test.workload and test.workload not in EXPIRING else set()
+        names |= {"idle"} if not catalogue.is_users(test.workload) and test.workload not in EXPIRING else set()
     kill: Family | None = "kill" if "kill" in names else None
     power: Family | None = "power" if "power" in names else None
     if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.

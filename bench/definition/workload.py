@@ -11,6 +11,7 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.argument_errors import mistaken
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation
+from splitbrain.support.loading import resolve
 from splitbrain.support.tracebacks import is_mistake, line_of
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import READS
@@ -79,7 +80,7 @@ class Workload:
         try:
             calls = self.calls(test, stream(test.seed, "workload", "calls"))
         except Exception as error:
-            if ":" not in test.workload or not is_mistake(error):
+            if not resolve("splitbrain.bench.definition.catalogue:is_users")(test.workload) or not is_mistake(error):
                 raise
             raise ContractError(f"{subject} raised {type(error).__name__}: {error} ({line_of(error)})") from error
         if not isinstance(calls, Calls):

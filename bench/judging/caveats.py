@@ -1,7 +1,7 @@
 """The caveats of a run that passes: the things that it should have tested, and did not."""
 
 from splitbrain.reports.words import counted, duration
-from splitbrain.systems.database import Database
+from splitbrain.systems.groups import tells_roles
 
 from ..definition.catalogue import bundled
 from .measurement import Measurement, span_of
@@ -56,5 +56,4 @@ def _lacks_roles(run: Measurement) -> bool:
     test, system = run.test, run.system
     if system.database is None or system.cluster is not None or bundled(test.system) or test.schedule:
         return False
-    tells_roles = type(system.database).role is not Database.role
-    return test.servers > 1 and system.fault_model.failover != 0 and not tells_roles
+    return test.servers > 1 and system.fault_model.failover != 0 and not tells_roles(system.database)

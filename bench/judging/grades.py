@@ -98,7 +98,7 @@ def _grade_broken(verdicts: Sequence[Verdict], run: Observed) -> "tuple[Grade, s
     """
     crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
     broken = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
-    broken += [f"invariant {each.name} broken at {each.node}: {each.sentence}" for each in run.findings]
+    broken += [f"{each.title}{'' if each.is_check else f' at {each.node}'}: {each.sentence}" for each in run.findings]
     if run.liveness is not None and run.liveness.promised and not run.liveness.met:
         broken.append(f"no recovery after the faults: {run.liveness.sentence}")
     if not broken:

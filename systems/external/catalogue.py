@@ -2,7 +2,13 @@
 
 from collections.abc import Mapping
 from importlib.util import find_spec
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from splitbrain.errors import UsageError
+from splitbrain.support.loading import resolve
+
+if TYPE_CHECKING:
+    from ..database import Database
 
 
 class Entry(NamedTuple):
@@ -76,6 +82,16 @@ DATABASES: Final[Mapping[str, Entry]] = {
         ("redis_cluster",),
     ),
 }
+
+
+def adapter_named(name: str) -> "Database":
+    """The adapter of a bundled database. Raises UsageError if there is none, or if its driver is missing."""
+    if name not in DATABASES:
+        raise UsageError(f"Group(database={name!r}): no such database is bundled: choose among {', '.join(DATABASES)}")
+    if missing := missing_driver(name):
+        raise UsageError(f"{name} {missing}")
+    adapter: Database = resolve(DATABASES[name].system).database
+    return adapter
 
 
 def missing_driver(name: str) -> str:

@@ -2,16 +2,17 @@
 
 import re
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
 from splitbrain.errors import UsageError
-from splitbrain.support.units import SECOND, Duration
+from splitbrain.support.units import SECOND, Duration, seconds_of
 
-from ..database import SERVER, Database, Group, Site, changes_members
+from ..database import SERVER, Check, Database, Group, Site, changes_members
+from ..groups import is_application
 from ..node import ClientNode, Node
-from ..system import Deployment, FaultModel, System, Tolerance, everyone, one_of_many, one_or_minority
+from ..system import Deployment, FaultModel, NamedWorkload, System, Tolerance, everyone, one_of_many, one_or_minority
 
 DEFAULTS: Mapping[str, int] = MappingProxyType(
     {"time": 30 * SECOND, "operations": 1_000_000, "rate": 300, "timeout": 2 * SECOND, "clients": 6, "keys": 5}
@@ -29,7 +30,7 @@ def external(
     database: Database,
     *,
     note: str = "",
-    workloads: tuple[str, ...],
+    workloads: Sequence[str | NamedWorkload],
     options: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
     tolerance: Tolerance = MINORITY,
     liveness: Duration | None = 30 * SECOND,
@@ -42,14 +43,14 @@ def external(
     """Declare a database, or any other server with an adapter, as a system under test.
 
     The servers are named n1, n2, and so on, or after their groups. `external` raises UsageError if the adapter's
-    `groups`, `refused` or `unknown` are malformed.
+    `groups`, `checks`, `refused` or `unknown` are malformed.
 
     Args:
         name: The name of the system in reports.
         summary: One line that describes the system.
         database: The adapter: an object of your subclass of `Database`.
         note: One sentence on the limits of the system's promises, which reports show.
-        workloads: The workloads that the clients support. The first is the default.
+        workloads: The workloads that the clients support, by name or as `Workload` objects. The first is the default.
         options: The settings that `-o` can choose, each with its possible values. The first value is the default.
         tolerance: The faults that the servers survive. By default, a minority (at least one server) may be killed or
             paused, all may lose power, and links may be cut.
@@ -66,6 +67,7 @@ def external(
     if changes_members(database) and not tolerance.members:
         tolerance = replace(tolerance, members=one_of_many)
     groups = {name: group.tolerance or tolerance for name, group in database.groups.items()} or {SERVER: tolerance}
+    given = list(workloads) if isinstance(workloads, Iterable) and not isinstance(workloads, str) else [workloads]
     return System(
         name=name,
         summary=summary,
@@ -79,8 +81,9 @@ def external(
             tempo=tempo,
             failover=database.failover if failover is None else failover,  # type: ignore[arg-type]
         ),
-        workloads=workloads,
-        servers=servers,
+        workloads=tuple(getattr(each, "name", each) for each in given),
+        own_workloads={each.name: each for each in given if hasattr(each, "name")},
+        servers=_replicas(database) or servers,
         database=database,
         options=options,
         isolation=isolation,
@@ -91,11 +94,22 @@ def external(
 def deploy(servers: int, bug: str | None, groups: Mapping[str, Group] = MappingProxyType({})) -> Deployment:
     """Servers into which the bench cannot look, in the order of their groups."""
     names = {
-        f"{'n' if name == SERVER else name}{number}": name
+        _server_name(name, number): name
         for name, group in (groups or {SERVER: Group()}).items()
         for number in range(1, (group.servers or servers) + 1)
     }
     return Deployment(servers=dict.fromkeys(names, Node), groups=names, client=ClientNode)
+
+
+def _replicas(database: Database) -> int:
+    """The size of an application's largest group; 0 if it is no application, or if `--servers` decides a size."""
+    sizes = [group.servers or 0 for group in database.groups.values()]
+    return max(sizes) if is_application(database) and sizes and all(sizes) else 0
+
+
+def _server_name(group: str, number: int) -> str:
+    """n1, db1, or etcd2-1 for the group etcd2."""
+    return f"{'n' if group == SERVER else group}{'-' if group[-1].isdigit() else ''}{number}"
 
 
 def _require_sense(database: Database) -> None:
@@ -115,12 +129,39 @@ def _require_sense(database: Database) -> None:
     if not isinstance(groups, Mapping) or not all(isinstance(each, Group) for each in groups.values()):
         raise UsageError(f"{whose}.groups is {groups!r:.80}: give groups by name, as in {{'gateway': Group(2)}}")
     for name, group in groups.items():
-        if not re.fullmatch(r"[a-z][a-z_]+", str(name)):
-            raise UsageError(f"{whose}.groups: {name!r} cannot name servers: use two or more small letters")
+        if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]+", str(name)):
+            advice = "begin with a letter, and go on with letters, digits, `_`, `-` or `.`"
+            raise UsageError(f"{whose}.groups: {name!r} cannot name servers: {advice}")
         if group.servers is not None and (type(group.servers) is not int or group.servers < 1):
             raise UsageError(f"{whose}.groups: {name} has {group.servers!r} servers: give 1 or more")
-    if groups and not any(group.clients for group in groups.values()):
+        _require_settings(f"{whose}.groups: {name}", group)
+    for name in groups.keys() & deploy(1, None, groups).servers.keys():
+        raise UsageError(f"{whose}.groups: {name} is also the name of a server of another group: rename one")
+    if groups and not any(group.clients for group in groups.values()) and not is_application(database):
         raise UsageError(f"{whose}.groups: clients have no server to ask: set clients=True in one group")
+    _require_checks(f"{whose}.checks", database.checks() if callable(database.checks) else None)
+
+
+def _require_settings(whose: str, group: Group) -> None:
+    if group.restart not in ("no", "always", "on-failure"):
+        raise UsageError(f'{whose} has restart={group.restart!r}: give "no", "always" or "on-failure"')
+    if isinstance(group.hosts, str) or not all(re.fullmatch(r"[\w.-]+", str(each)) for each in group.hosts):
+        raise UsageError(f'{whose} has hosts={group.hosts!r:.80}: give a tuple of host names, as in ("web-api",)')
+    if group.database is not None and not isinstance(group.database, Database):
+        raise UsageError(f'{whose} has database={group.database!r:.80}: give a name such as "redis", or an adapter')
+    if group.database is not None and group.database.groups:
+        raise UsageError(f"{whose} is a database with groups of its own, which is not supported: declare them here")
+
+
+def _require_checks(whose: str, checks: object) -> None:
+    if not isinstance(checks, tuple | list) or not all(isinstance(c, Check) and callable(c.run) for c in checks):
+        raise UsageError(f"{whose} must be a method that returns a list, as in [Check('paid', self.all_paid)]")
+    names = [check.name for check in checks]
+    for check in checks:
+        if names.count(check.name) > 1:
+            raise UsageError(f"{whose}: two checks are called {check.name}: rename one")
+        seconds_of(f"`within` of the check {check.name}", check.within)
+        seconds_of(f"`timeout` of the check {check.name}", check.timeout)
 
 
 def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:

@@ -4,13 +4,13 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.nemesis.levers import Simulator
 from splitbrain.systems.database import Site, programs_of
 
-from ..assertions.files import Deliver
+from ..assertions.files import AssertionFiles, Deliver
 from ..kind import Setting
 from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller, Launcher
@@ -22,6 +22,9 @@ from ..world import WorldRecord
 from . import adapter_calls
 from .programs import chosen_programs, find
 from .server import LOOK, Server
+
+CLIENTS: Final = "clients"
+"""The node to which the assertions of all workers are put down."""
 
 
 class Backend(ABC):
@@ -46,6 +49,8 @@ class Backend(ABC):
         self.directory = workspace.path
         """The workspace, as servers and workers know it."""
         self.clients = tuple(f"c{thread}" for thread in range(setting.test.clients))
+        self.assertions: AssertionFiles | None = None
+        """The files to which the workers write assertions."""
         self._launcher: Launcher | None = None
 
     @abstractmethod
@@ -57,8 +62,8 @@ class Backend(ABC):
         """Where the workers of a server or a client are."""
 
     @abstractmethod
-    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter]) -> Launcher:
-        """Start the launcher of workers. `by_name` loads the adapter there, if it cannot be sent."""
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+        """Start the launcher of workers with these variables. `by_name` loads an adapter that cannot be sent."""
 
     @property
     def launcher(self) -> Launcher:
@@ -66,12 +71,23 @@ class Backend(ABC):
         if self._launcher is None:
             test = self.setting.test
             by_name = partial(adapter_calls.named, test.system, test.workload)
-            self._launcher = self.new_launcher(Adapter(self.database, self.database), by_name)
+            variables = {} if self.assertions is None else self.assertions.new()
+            self._launcher = self.new_launcher(adapter_calls.for_workers(self.database), by_name, variables)
         return self._launcher
 
     def caller(self, node: str) -> Caller:
         """Calls the adapter from the network of a node."""
         return Caller(self.launcher, self.place(node))
+
+    def collect_assertions(self, deliver: Deliver) -> None:
+        """Give the workers a file for assertions. This must come before the first use of `launcher`."""
+        if self.setting.test.rules.has_assertion_files:
+            self.assertions = AssertionFiles(CLIENTS, self.workspace.path, deliver, self.directory)
+
+    def read_assertions(self) -> None:
+        """Deliver the new assertions of the workers."""
+        if self.assertions is not None:
+            self.assertions.look()
 
     def programs(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
         """The paths of the database's programs, and of those that an upgrade installs."""
@@ -102,5 +118,7 @@ class Backend(ABC):
         """End the workers and the network. The servers must have been closed."""
         if self._launcher is not None:
             self._launcher.close()
+        if self.assertions is not None:
+            self.assertions.end(0)
         self.mailbox.close()
         self.network.close()

@@ -7,6 +7,7 @@ from typing import Final
 
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Database
+from splitbrain.systems.groups import defines
 
 from .listening import port_of
 from .server import Server
@@ -38,8 +39,8 @@ class WrongPort:
 
     def is_certain(self, now: int) -> bool:
         """Whether the server will not listen where its clients connect. `now` is in nanoseconds."""
-        server, database = self._server, self._server.database
-        knows_its_start = database.starts_within != Database.starts_within or type(database).ready is not Database.ready
+        server, database = self._server, self._server.adapter
+        knows_its_start = server.database.starts_within != Database.starts_within or defines(database, "ready")
         if knows_its_start or now < self._next_look:
             return False
         self._next_look = now + LOOK

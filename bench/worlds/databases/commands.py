@@ -1,12 +1,14 @@
 """The commands of a server, as the system gives them."""
 
+import os
 from collections.abc import Iterable, Sequence
-from os import PathLike, fspath
 from typing import TypeGuard
 
 from splitbrain.errors import ContractError
 from splitbrain.systems.database import Database, Site
+from splitbrain.systems.groups import adapter_of
 
+from ..assertions.files import VARIABLE
 from .adapter_errors import calling
 
 
@@ -15,6 +17,7 @@ def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
 
     Raises ContractError, with what to write, if `commands` gives anything else.
     """
+    database, site = adapter_of(database, site)
     with calling("commands", site.name):
         given: object = database.commands(site)
         commands = [*given] if _is_list(given) else [given]
@@ -29,8 +32,12 @@ def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
 
 def environment_of(database: Database, site: Site) -> dict[str, str]:
     """The variables that the server's processes get besides those of the bench."""
+    database, site = adapter_of(database, site)
     with calling("environment", site.name):
-        return dict(database.environment(site))
+        variables = dict(database.environment(site))
+    if VARIABLE in variables and variables[VARIABLE] == os.environ.get(VARIABLE):
+        del variables[VARIABLE]  # An adapter that copies its own environment must not pass on the clients' file.
+    return variables
 
 
 def _is_list(given: object) -> TypeGuard[Iterable[object]]:
@@ -40,8 +47,8 @@ def _is_list(given: object) -> TypeGuard[Iterable[object]]:
 def _word(database: Database, word: object) -> str:
     if isinstance(word, str):
         return word
-    if isinstance(word, PathLike):
-        return str(fspath(word))
+    if isinstance(word, os.PathLike):
+        return str(os.fspath(word))
     if isinstance(word, int) and not isinstance(word, bool):
         return str(word)
     raise ContractError(f"{type(database).__name__}.commands gave {word!r:.80} as a word of a command: give a string")

@@ -17,6 +17,7 @@ from ..processes.shims.interceptor import Interceptor
 from ..processes.shims.power import Outage, written_through
 from ..processes.shims.preload import together
 from ..processes.workspace import Process
+from . import adapter_calls
 from .commands import commands_of, environment_of
 from .listening import listening
 from .programs import misplaced
@@ -52,7 +53,7 @@ class LocalServer(Server):
         self._outage: Outage | None = None
 
     def prepare(self) -> None:
-        self.database.prepare(self.site)
+        adapter_calls.prepare(self.database, self.site)
 
     def wipe(self) -> None:
         shutil.rmtree(self.site.directory)

@@ -3,7 +3,7 @@
 import errno
 import os
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
@@ -87,8 +87,8 @@ class OnHosts(Backend):
     def place(self, node: str) -> Place:
         return self._routes.place(node, self._route) if self._hidden else Place()
 
-    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter]) -> Launcher:
-        return launcher_of(adapter, by_name)
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+        return launcher_of(adapter, by_name, variables=variables)
 
     def programs(self) -> tuple[dict[str, str], dict[str, str]]:
         return {}, {}  # each host finds its own

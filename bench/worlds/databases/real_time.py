@@ -3,7 +3,7 @@
 import os
 import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from errno import ETIMEDOUT
 from functools import partial
@@ -77,8 +77,8 @@ class RealTime(Backend):
             return self._routes.place(node, partial(self._route, node))
         return Place()
 
-    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter]) -> Launcher:
-        return launcher_of(adapter, by_name)
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter], variables: Mapping[str, str]) -> Launcher:
+        return launcher_of(adapter, by_name, variables=variables)
 
     def close(self) -> None:
         super().close()

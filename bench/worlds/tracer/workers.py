@@ -5,7 +5,7 @@ import pickle
 import select
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from struct import Struct
@@ -38,10 +38,16 @@ _HEADER: Final = Struct("!i")
 
 
 class TracedLauncher:
-    """A `LauncherProcess` at `address`. Its output goes to `log`. Raises WorldError if it does not start."""
+    """A `LauncherProcess` at `address`, with further `variables`. Raises WorldError if it does not start."""
 
     def __init__(
-        self, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str, workspace: Path, log: Path
+        self,
+        simulation: Simulation,
+        clock: SimulatedClock,
+        relay: Relay,
+        address: str,
+        log: Path,
+        variables: Mapping[str, str],
     ) -> None:
         self.machine = Machine(simulation, ADAPTER, self._ran, address)
         self.machine.look = 0  # Imports read the clock at each lock, and how often depends on Python's search path.
@@ -50,11 +56,12 @@ class TracedLauncher:
         self._relay = relay
         self._lines: dict[int, TracedLine] = {}
         self._poll = select.epoll()
-        with _listener(workspace, DOOR) as door:
+        with _listener(simulation.workspace, DOOR) as door:
             program = f"from {worker.__name__} import call_bench; call_bench()"
             command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / DOOR)]
             directory = os.getcwd() if os.access(os.getcwd(), os.X_OK) else "."
-            self.machine.start([command], directory, log, {**of_adapter(os.environ), "PYTHONPATH": search_path()})
+            environment = {**of_adapter(os.environ), **variables, "PYTHONPATH": search_path()}
+            self.machine.start([command], directory, log, environment)
             self.machine.wake()
             self.control: Line = self.line(self._accept(door, log))
             self.descriptors = self._accept(door, log)

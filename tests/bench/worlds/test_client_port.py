@@ -14,6 +14,7 @@ from splitbrain.support.units import SECOND
 def test_a_silent_server_that_computes_is_still_starting(load, given_up, tmp_path, monkeypatch):
     server = SimpleNamespace(
         database=Database(),
+        adapter=Database(),
         log=tmp_path / "log",
         commands=[["server"]],
         client_port=8001,

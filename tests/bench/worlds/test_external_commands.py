@@ -10,7 +10,7 @@ from splitbrain.bench.worlds.databases.commands import commands_of
 from splitbrain.errors import ContractError
 from splitbrain.systems.database import Database
 
-SITE: Any = SimpleNamespace(name="n1")
+SITE: Any = SimpleNamespace(name="n1", group="server")
 
 
 def giving(commands: Any) -> Database:

@@ -5,7 +5,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import count
@@ -57,15 +57,18 @@ class LauncherProcess(Protocol):
         """Wait for the end of the process, whose sockets are closed."""
 
 
-def launcher_of(adapter: Adapter, *by_name: Callable[[], Adapter]) -> Launcher:
-    """The launcher that suits the adapter. `by_name` loads it in another process, if it cannot be sent there."""
-    return Threads(adapter) if adapter.database.shares_memory else Processes(_Child(), adapter, *by_name)
+def launcher_of(adapter: Adapter, *by_name: Callable[[], Adapter], variables: Mapping[str, str] = {}) -> Launcher:
+    """The launcher that suits the adapter. `by_name` loads it in another process, if it cannot be sent there.
+
+    Workers that are processes have the `variables` in their environment.
+    """
+    return Threads(adapter) if adapter.database.shares_memory else Processes(_Child(variables), adapter, *by_name)
 
 
 class _Child:
     """The launcher as an ordinary child of the bench."""
 
-    def __init__(self) -> None:
+    def __init__(self, variables: Mapping[str, str]) -> None:
         (control, its_control), (self.descriptors, its_descriptors) = socket.socketpair(), socket.socketpair()
         self.control = self.line(control)
         with its_control, its_descriptors:
@@ -75,7 +78,7 @@ class _Child:
                 stdin=subprocess.DEVNULL,
                 pass_fds=inherited,
                 start_new_session=True,
-                env={**os.environ, "PYTHONPATH": search_path()},
+                env={**os.environ, **variables, "PYTHONPATH": search_path()},
             )
 
     def line(self, end: socket.socket) -> Line:

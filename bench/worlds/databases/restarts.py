@@ -1,0 +1,73 @@
+"""Starts the servers of groups with `restart` again after they have ended by themselves, with Docker's delays."""
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from splitbrain.support.units import MILLISECOND, SECOND
+
+from ..crash import ending
+from ..nodes.clock import RunClock
+from .server import Server
+
+FIRST_DELAY: Final = 100 * MILLISECOND
+LONGEST_DELAY: Final = 60 * SECOND
+STABLE: Final = 10 * SECOND
+"""After a life of this length, the delays begin again with the first."""
+
+
+@dataclass
+class _Life:
+    """The present life of a server. Times are those of the machine, because a run's time begins after the start."""
+
+    number: int = 0
+    began: int = 0
+    delay: int = 0
+    """How long the server has waited before this life, or waits after it once `due` is set."""
+    due: int | None = None
+
+
+class Restarts:
+    """The world calls `advance` often. A server that waits for its restart counts as up, so faults can still hit it."""
+
+    def __init__(self, servers: Iterable[Server], start: Callable[[str], None], clock: RunClock) -> None:
+        self._lives = {server: _Life() for server in servers if server.group.restart != "no"}
+        self._codes: dict[str, list[int]] = {}
+        """The exit codes of each server that was to be restarted."""
+        self._start = start
+        self._clock = clock
+
+    def __bool__(self) -> bool:
+        """Whether any server has a policy."""
+        return bool(self._lives)
+
+    def advance(self) -> None:
+        """Notice the servers that have ended, and start those whose delay is over."""
+        now = self._clock.origin + self._clock.now
+        for server, life in self._lives.items():
+            if life.number != server.lives:
+                life.number, life.began, life.due = server.lives, now, None
+            if not server.up or server.blocked or server.outside or server.joining or server.is_finished:
+                continue
+            if life.due is None:
+                self._notice_end(server, life, now)
+            elif now >= life.due:
+                self._start(server.name)
+
+    def warnings(self) -> Iterator[str]:
+        """A sentence for each server that was restarted."""
+        for name, codes in self._codes.items():
+            often = f" {len(codes):,} times, the last time" if codes[1:] else ""
+            yield f"{name} ended by itself{often} {ending(codes[-1])}, and was restarted"
+
+    def _notice_end(self, server: Server, life: _Life, now: int) -> None:
+        if (code := server.exit_code) is None:
+            return
+        server.end_processes()
+        server.doubt()
+        if code == 0 and server.group.restart == "on-failure":
+            server.is_finished = True
+            return
+        self._codes.setdefault(server.name, []).append(code)
+        life.delay = FIRST_DELAY if now - life.began >= STABLE else min(2 * life.delay or FIRST_DELAY, LONGEST_DELAY)
+        life.due = now + life.delay

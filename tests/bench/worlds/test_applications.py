@@ -1,0 +1,98 @@
+"""The parts of an adapter that applications need: checks, restarts, steps between groups, and host names."""
+
+import shutil
+from pathlib import Path
+from typing import Any
+
+import applications
+import pytest
+from traced import needs_tracer
+
+from splitbrain import Check, ContractError, Database, Group, RunResult, UsageError, external, run
+from splitbrain.reports.cause import cause
+
+SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s"}
+
+
+def simulated(name: str, **options: Any) -> RunResult:
+    return run(f"applications:{name}", **SHORT | options)
+
+
+@needs_tracer
+@pytest.mark.slow
+class TestSimulated:
+    def test_groups_start_in_steps_and_a_late_worker_passes(self, tmp_path: Path) -> None:
+        result = simulated("steps", directory=tmp_path / "run")
+        assert result.grade == "valid"
+        assert result.record.sentence.endswith("checks passed: all_done, last")
+        assert (tmp_path / "run/nodes/adapter.log").read_text().splitlines() == [
+            "before api: []",
+            "before worker: ['api1']",
+            "198.18.0.1 198.18.0.2 198.18.0.2 198.18.0.2",
+        ]
+
+    def test_a_failed_step_ends_the_start(self) -> None:
+        with pytest.raises(ContractError, match=r"^the migration ended with 1$"):
+            simulated("failed_step")
+
+    def test_a_failed_check_is_named_with_its_output(self) -> None:
+        result = simulated("skips")
+        assert (result.grade, result.record.sentence) == ("invalid", "check all_done failed: job 103 is not done")
+        assert cause(result) == "all_done"
+
+    def test_a_check_that_returns_false_does_not_pass(self) -> None:
+        result = simulated("returns_false")
+        assert result.grade == "unknown"
+        assert "all_done did not finish: it returned False" in result.record.sentence
+
+    def test_an_exit_during_the_checks_is_a_crash(self) -> None:
+        result = simulated("exits")
+        assert result.grade == "crashed"
+        assert result.record.sentence.startswith("during the checks, worker1 ended by itself, with code 3")
+
+    def test_servers_are_restarted_as_their_groups_say(self, tmp_path: Path) -> None:
+        result = simulated("restarts", directory=tmp_path / "run")
+        assert result.grade == "valid"
+        assert (tmp_path / "run/nodes/api1.log").read_text() == "life\nlife\n"
+        assert "api1 ended by itself with code 1, and was restarted" in result.record.warnings
+        assert any(each.startswith("worker1 ended by itself") for each in result.record.warnings)
+
+    def test_the_assertions_of_clients_are_judged(self) -> None:
+        result = simulated("asserts")
+        assert result.found_by == ("small job",)
+        assert '{"job": 102}' in result.record.sentence
+
+    @pytest.mark.servers
+    @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs Redis")
+    def test_a_bundled_database_is_a_group_with_its_own_clients(self, tmp_path: Path) -> None:
+        result = simulated("on_redis", time="3s", rate=20, directory=tmp_path / "run")
+        assert result.grade == "valid"
+        assert (tmp_path / "run/nodes/worker1.log").read_text() == "OK\n"
+
+
+@pytest.mark.parametrize(
+    ("attributes", "message"),
+    [
+        ({"groups": {"api": Group(1, restart="yes")}}, "api has restart='yes'"),  # type: ignore[arg-type]
+        ({"groups": {"api": Group(1, hosts="web")}}, "give a tuple of host names"),
+        ({"groups": {"db": Group(1), "db1": Group(1)}}, "db1 is also the name of a server"),
+        ({"groups": {"db": Group(1, database=applications.Jobs())}}, "a database with groups of its own"),
+        ({"checks": [Check("paid", str)]}, "must be a method that returns a list"),
+        ({"checks": lambda _: [Check("paid", str)] * 2}, "two checks are called paid"),
+        ({"checks": lambda _: [Check("paid", str, within="soon")]}, "`within` of the check paid is 'soon'"),
+    ],
+)
+def test_mistakes_are_named(attributes: dict[str, object], message: str) -> None:
+    with pytest.raises(UsageError, match=message):
+        external("shop", "a shop", type("Shop", (Database,), attributes)(), workloads=("register",))
+
+
+def test_a_database_that_is_not_bundled_is_refused() -> None:
+    with pytest.raises(UsageError, match="choose among etcd"):
+        Group(1, database="oracle")
+
+
+def test_servers_are_named_after_any_service() -> None:
+    adapter = type("Shop", (Database,), {"groups": {"web-api": Group(2), "etcd1": Group(1)}})()
+    system = external("shop", "a shop", adapter, workloads=("register",))
+    assert list(system.deploy(3, None).servers) == ["web-api1", "web-api2", "etcd1-1"]
