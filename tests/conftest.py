@@ -88,9 +88,11 @@ def brief(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SPLITBRAIN_VERBOSE")
 
 
-@pytest.fixture(params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=pytest.mark.slow)])
+@pytest.fixture(
+    params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=[pytest.mark.slow, pytest.mark.long])]
+)
 def share(request: pytest.FixtureRequest) -> float:
-    """How many of its random inputs a test tries: a tenth by default, and all as a slow test."""
+    """How many of its random inputs a test tries: a tenth by default, and all as a long test."""
     return float(request.param)
 
 

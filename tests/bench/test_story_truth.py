@@ -131,7 +131,7 @@ def repeated(test: Test) -> list[str]:
     [
         ("exactly_once", "kv", "no-table"),
         ("primary_backup", "kv", "no-dedup"),
-        ("transactions_raft", "transactions", "repeats-transactions"),
+        pytest.param("transactions_raft", "transactions", "repeats-transactions", marks=pytest.mark.long),
     ],
 )
 def test_repeats_are_found_only_where_requests_are_not_deduplicated(name: str, workload: str, bug: str) -> None:

@@ -25,8 +25,9 @@ def outcomes(kernel, count):
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
-def test_native_code_and_python_agree_on_mutants():
-    count = 60 * len(mutated_files.SAMPLES)
+@pytest.mark.parametrize("each", [12, pytest.param(60, marks=pytest.mark.long)])
+def test_native_code_and_python_agree_on_mutants(each):
+    count = each * len(mutated_files.SAMPLES)
     native, python = outcomes("", count), outcomes("python", count)
     codes = Counter(code for _, _, code, *_ in native)
     assert codes.total() == count

@@ -240,10 +240,12 @@ def _answer(random: Random, f: str, given: object) -> object:
 
 @pytest.mark.parametrize(("format", "recorded"), [("events", recorded_events), ("paired", recorded_pairs)])
 @pytest.mark.slow
-def test_foreign_files(format: str, recorded: Callable[[Random], str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_foreign_files(
+    format: str, recorded: Callable[[Random], str], share: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
     random = Random(1)
     loaded = plain_ones = 0
-    for _ in range(2000):
+    for _ in range(int(2000 * share)):
         data = recorded(random).encode()
         if random.random() < 0.3:
             data = damaged(random, [data])
@@ -251,8 +253,8 @@ def test_foreign_files(format: str, recorded: Callable[[Random], str], monkeypat
         assert one == other, data
         loaded += one.startswith("((Operation(")
         plain_ones += bool(data) and read_natively(data, format) is not None
-    assert loaded > 500
-    assert plain_ones > 500 or not plain.NATIVE
+    assert loaded > 500 * share
+    assert plain_ones > 500 * share or not plain.NATIVE
 
 
 @pytest.mark.slow

@@ -53,6 +53,7 @@ def test_tiny_programs_behave_as_on_this_machine() -> None:
 
 @on_linux
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_the_tests_of_asyncio_pass_in_a_node() -> None:
     if find_spec("test") is None or find_spec("test.test_asyncio") is None:

@@ -9,7 +9,6 @@ import durable_stores
 import pytest
 from asked_service import simulated
 
-import splitbrain
 from splitbrain.nemesis.family import Family
 
 ROUNDS = 10
@@ -41,11 +40,17 @@ def test_sqlite_keeps_its_shared_memory_beside_the_database(tmp_path: Path, monk
 
 
 @pytest.mark.slow
-def test_a_run_leaves_no_database_of_a_service_open() -> None:
-    """A series would otherwise run out of file descriptors."""
+def test_a_run_leaves_no_database_of_a_service_open(tmp_path: Path) -> None:
+    """A series would otherwise run out of file descriptors. The process is a new one, without those of other tests."""
     service = Path(__file__).parents[3] / "benchmarks" / "correct_services" / "chain.py"
-    splitbrain.run(str(service), seed=1, operations=10, faults="none")
-    assert not [link for link in Path("/proc/self/fd").iterdir() if "chain.db" in str(link.resolve())]
+    program = f"""
+import pathlib, splitbrain
+print(splitbrain.run({str(service)!r}, seed=1, operations=10, faults="none").grade)
+print(*(link.resolve().name for link in pathlib.Path("/proc/self/fd").iterdir()))
+"""
+    done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout.startswith("valid\n")
+    assert "chain.db" not in done.stdout
 
 
 @pytest.mark.slow
