@@ -37,6 +37,7 @@ nav:
       - how-to/workloads.md
       - how-to/databases.md
       - how-to/simulate-servers.md
+      - how-to/debug-servers.md
       - how-to/aimed-search.md
       - how-to/your-cluster.md
       - how-to/remote.md

@@ -1,6 +1,5 @@
 """The report of one run: a single HTML file that needs no network and is equal to the byte for equal runs."""
 
-from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
@@ -16,6 +15,7 @@ from splitbrain.nemesis.fault import Effect
 
 from .anomalies import usual_causes
 from .charts import charts
+from .chronicle import chronicle
 from .clients import client_names, names_in_file, renamed
 from .explain import Explanation, around, explanations
 from .fault_phase import under_faults
@@ -24,15 +24,16 @@ from .judged_run import JudgedRun, reduction
 from .latency import counts
 from .picture import picture_of
 from .record import Grade, Liveness, RunRecord
-from .server_record import LogLine, ServerRecord
+from .server_record import ServerRecord
 from .story.sketch import sketch, sketch_of_unserved
 from .templating import render_template
 from .timeline import Axis, timeline
 from .times import TimeFormat, format_of, has_durations
+from .traffic.excerpt import MOST
 from .violation import HANDOUT, Violation
 
-MOST_OPERATIONS, MOST_EVIDENCE, MOST_LOG_LINES = 500, 50, 400
-"""Maximum number of rows in a table of operations, of pieces of evidence for each checker, and of log lines."""
+MOST_OPERATIONS, MOST_EVIDENCE = 500, 50
+"""Maximum number of rows in a table of operations, and of pieces of evidence for each checker."""
 
 MOST_FAULTS: Final = 200
 """How many faults the table lists; the timeline has them all."""
@@ -87,7 +88,6 @@ def render(
     axis = Axis(record.started_at, end, clock.origin, clock.labels)
     faults, more_faults = _fault_rows(record, history)
     leaders = (span for span in (servers.roles if servers else ()) if span.role in PRIMARY_ROLES)
-    failed_at = _end(evidence[0]) if evidence else min((each.time for each in record.findings), default=None)
     return render_template(
         "report.html",
         served=False,
@@ -100,9 +100,8 @@ def render(
         operations=len(history),
         whole=_stretch(run, axis, history.operations, next(iter(evidence), None)),
         leaders=sorted(leaders, key=lambda span: span.start),
-        logs=_logs(servers.logs if servers else (), failed_at),
-        events=_logs(servers.events if servers else (), failed_at),
-        all_events=len(servers.events) if servers else 0,
+        **_chronicle(smallest or run),
+        has_events=bool(servers and servers.events),
         assertions=sorted(record.assertions, key=lambda each: (each.met or not each.is_wanted, each.message)),
         counts=counts(history.operations),
         charts=charts(run, axis) if has_durations(history) else None,
@@ -177,6 +176,17 @@ def _top(run: JudgedRun) -> dict[str, object]:
     }
 
 
+def _chronicle(run: JudgedRun) -> dict[str, object]:
+    """The values for the timeline. It has no entries if the servers have left no logs, events or traffic."""
+    servers = run.servers
+    has_any = servers is not None and (servers.logs or servers.events or servers.excerpt)
+    return {
+        "entries": chronicle(run, operations=160, lines=400, traffic=MOST) if has_any else (),
+        "servers": servers,
+        "entry_clock": TimeFormat(run.record.started_at, 4),
+    }
+
+
 def _remark(run: JudgedRun, violation: Violation, shown: Explanation | None) -> str:
     """The sentences below the title: the right answer and the usual causes, or who found the violation."""
     if shown is not None:
@@ -215,13 +225,6 @@ def _stretch(
     drawn = timeline(axis, operations, names, spans(run.history.nemesis), run.servers, evidence, cycle=cycle)
     servers = run.servers.asked if run.servers else {}
     return Stretch(drawn, listed, len(operations) - len(listed), proof, names, servers, axis.clock)
-
-
-def _logs(lines: Sequence[LogLine], failed_at: int | None) -> Sequence[LogLine]:
-    """The lines around the time of the violation, or else the first lines."""
-    middle = 0 if failed_at is None else bisect_left(lines, failed_at, key=lambda line: line.time)
-    first = max(0, middle - MOST_LOG_LINES * 3 // 4)
-    return lines[first : first + MOST_LOG_LINES]
 
 
 def _end(evidence: Evidence) -> int:

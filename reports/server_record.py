@@ -22,6 +22,31 @@ class LogLine(msgspec.Struct, frozen=True, gc=False):
     text: str
 
 
+class Entry(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
+    """A row of the report's timeline: what `node` did or got at a time, in a `text` and as the `data` itself.
+
+    `sender` is that of a transfer, and `server` the one that a client asked. `mark` is "violation", "evidence", or
+    "value" if the data has a followed value. Entries with a lower `rank` matter more. `omitted` counts the transfers
+    and calls on files that are left out just before this one.
+    """
+
+    time: int
+    kind: str
+    node: str
+    text: str
+    data: str = ""
+    sender: str = ""
+    server: str = ""
+    mark: str = ""
+    rank: int = 0
+    omitted: int = 0
+
+    @property
+    def place(self) -> str:
+        """Its nodes: `n1`, `n1 → n2` or `c1 at n2`."""
+        return f"{self.sender} → " * bool(self.sender) + self.node + f" at {self.server}" * bool(self.server)
+
+
 class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The content of `servers.json`. Times are nanoseconds on the clock of the history.
 
@@ -37,6 +62,8 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     roles: tuple[RoleSpan, ...]
     logs: tuple[LogLine, ...]
     events: tuple[LogLine, ...] = ()
+    excerpt: tuple[Entry, ...] = ()
+    """The traffic around the violation, in a run of simulated servers."""
 
 
 def role_spans(reports: Iterable[tuple[int, str, str]], end: int) -> tuple[RoleSpan, ...]:

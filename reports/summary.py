@@ -130,6 +130,9 @@ def event_lines(record: "RunRecord") -> Iterator[Line]:
             earlier = first.setdefault(event.code, event.time)
             code = event.code if earlier == event.time or len(event.code) < 30 else f"as at {clock.at(earlier)}"
             yield Line(f"  {'':{len(when)}}    {code}", "dim")
+    for trail in story.trails:
+        yield from (Line(""), Line(f"{trail.heading} (other data may have the same bytes):", "strong"))
+        yield from (Line(f"  {text}") for text in trail.lines)
     if story.states:
         yield from (Line(""), Line("The variables of the servers in the end:", "strong"))
         yield from (Line(f"  {text}") for text in story.states)

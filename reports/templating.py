@@ -23,8 +23,11 @@ HERE: Final = Path(__file__).parent
 
 def render_template(template: str, *, served: bool = False, **values: object) -> str:
     """The page as HTML; all values are escaped. A `served` page may load pages from its own server."""
-    css = _static("page.css") + ("" if template == "report.html" else _static("lists.css"))
-    script = _static("page.js") + (_static("live.js") if served else "")
+    is_report = template == "report.html"
+    css = _static("page.css") + _static("chronicle.css" if is_report else "lists.css")
+    script = (
+        _static("page.js") + (_static("chronicle.js") if is_report else "") + (_static("live.js") if served else "")
+    )
     policy = (
         f"default-src 'none'; img-src data:; style-src {_hash(css)}; style-src-attr 'unsafe-inline'; "
         f"script-src {_hash(script)}" + ("; connect-src 'self'; frame-src 'self'" if served else "")
@@ -62,7 +65,7 @@ def _environment() -> Environment:
     )
     made.filters.update(answer=answer, clipped=clipped, counted=counted, duration=duration, request=keyed_request)
     made.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
-    made.filters.update(with_answer=_with_answer)
+    made.filters.update(with_answer=_with_answer, with_code=_with_code)
     return made
 
 
@@ -74,6 +77,12 @@ def _with_answer(text: str, answered: str | None) -> Markup:
     if found is None:
         return Markup.escape(text)
     return Markup('{}<b class="bad">{}</b>{}').format(text[: found.start(1)], found[1], text[found.end(1) :])
+
+
+def _with_code(text: str) -> Markup:
+    """The text with the parts between backticks as code."""
+    parts = enumerate(plain(text, 2_000).split("`"))
+    return Markup().join(Markup("<code>{}</code>").format(part) if place % 2 else part for place, part in parts)
 
 
 def _sentence(text: str) -> str:

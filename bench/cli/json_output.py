@@ -171,6 +171,7 @@ def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Docu
         "events": [{"n": numbers[each.position], "t": seconds(each.time), **_event(each)} for each in story.events],
         "look_at": [numbers[position] for position in story.look_at],
         "last_states": story.states,
+        "trails": msgspec.to_builtins(story.trails),
     }
 
 

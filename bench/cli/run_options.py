@@ -129,7 +129,7 @@ _FURTHER: Final = (
         help="For Maelstrom programs: the part of operations that must succeed, `total` or a number from 0 to 1.",
     ),
     hosts,
-    click.option("--pcap", is_flag=True, help="Keep all packets of the local world's network in network.pcap."),
+    click.option("--pcap", is_flag=True, help="Keep all packets between real servers and clients in network.pcap."),
     click.option(
         "--keep-data", is_flag=True, help="Keep the files that servers had on disk at the end, in data/ of the run."
     ),

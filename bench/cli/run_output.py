@@ -13,7 +13,7 @@ from splitbrain.reports.summary import Line, details, headline
 from splitbrain.support.interrupts import PRESSES
 
 from ..definition.test import Test
-from ..directories.directory import DATA, LOGS, Results, link_latest
+from ..directories.directory import CAPTURE, DATA, LOGS, Results, link_latest
 from ..directories.names import HISTORY, REPORT
 from ..driving.replay_command import replay_command
 from ..keeper import results_of
@@ -174,6 +174,8 @@ def _files(result: RunResult) -> list[Line]:
     if not (result.directory / REPORT).exists():
         return [Line(f"History: {history}", "dim")]
     beside = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
+    if (result.directory / CAPTURE).is_file():
+        beside.append(("Packets", CAPTURE))
     if kind_of_test(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
         beside.append(("Logs", LOGS))
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)

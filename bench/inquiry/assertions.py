@@ -6,7 +6,6 @@ from msgspec.structs import replace
 
 from splitbrain.reports.record import Finding
 from splitbrain.reports.story.causes import of_fault
-from splitbrain.reports.story.connections import with_connections
 from splitbrain.reports.story.sketch import FAULTS
 from splitbrain.reports.story.story import MOST, Mark, Sentence, Story
 from splitbrain.reports.times import TimeFormat
@@ -21,7 +20,7 @@ EVENTS, OPERATIONS = 3, 2
 
 def story_of_assertion(played: Played, broken: Finding, *, minimal: bool) -> Story:
     """The last steps before the finding. `minimal` says that shrinking has shown all faults to be needed."""
-    began, world = played.summary.started_at, played.world
+    began = played.summary.started_at
     earlier = [each for each in played.effects if each.started is not None and each.started <= broken.time]
     earlier.sort(key=lambda each: each.started or 0)
     faults = earlier[-(MOST // 2) :] if minimal else [each for each in earlier if each.count][-FAULTS:]
@@ -35,10 +34,7 @@ def story_of_assertion(played: Played, broken: Finding, *, minimal: bool) -> Sto
     story = Story(sentences=(*steps, last), note=UNTRIED if faults else "")
     if minimal:
         story = replace(story, note=all_needed(earlier, TimeFormat(began)), needs=tuple(each.unit for each in earlier))
-    if world.servers is None or not world.trace.transfers:
-        return story
-    history, since = played.history.with_source(began=began), story.sentences[0].time
-    return with_connections(story, history, world.servers, world.trace.transfers, since, broken.time, played.faults)
+    return story
 
 
 def _events(played: Played, broken: Finding) -> Iterator[Sentence]:

@@ -6,7 +6,6 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.reports.story.causes import of_fault, with_again
-from splitbrain.reports.story.connections import with_connections
 from splitbrain.reports.story.sketch import sketch, sketch_of_unserved
 from splitbrain.reports.story.story import MOST, Story
 from splitbrain.reports.times import TimeFormat
@@ -23,7 +22,6 @@ def story_of_servers(played: Played, verdicts: Sequence[Verdict], *, minimal: bo
     story = sketch(history, verdicts, servers) or sketch_of_unserved(history, servers, summary.liveness.since)
     story = story or Story(sentences=())
     until = story.sentences[-1].time if story.sentences else summary.ended_at
-    since = story.sentences[0].time if story.sentences and not minimal else summary.started_at
     if minimal:
         needed = [each for each in played.effects if each.started is not None]
         faults = [of_fault(each.started or 0, each.family, each.detail, (each.unit,)) for each in needed]
@@ -35,4 +33,4 @@ def story_of_servers(played: Played, verdicts: Sequence[Verdict], *, minimal: bo
             note=all_needed(needed, TimeFormat(summary.started_at)),
             needs=tuple(each.unit for each in needed),
         )
-    return with_connections(story, history, servers, played.world.trace.transfers, since, until, played.faults)
+    return story

@@ -31,6 +31,8 @@ class Abilities(Struct, frozen=True, kw_only=True):
     """Whether the servers are the programs of a database."""
     directories: bool = False
     """Whether each server has a real directory."""
+    traced: bool = False
+    """Whether the servers and their network run under the tracer."""
     lacks: Mapping[str, str] = {}
     """Further families and patterns that it cannot inject, each with the reason and what to do."""
 
@@ -58,7 +60,7 @@ def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool
         raise UsageError(f"--network {test.network} is for --world local: the {test.world} world has its own")
     if test.upgrade and not (able.database and able.local):
         raise UsageError("--upgrade is for databases that Splitbrain starts on this machine: leave it out")
-    if capture and not (able.local and test.network in CAPTURING):
+    if capture and not able.traced and not (able.local and test.network in CAPTURING):
         raise UsageError(f"--pcap: {able.name} has no packets: use --world local --network {' or '.join(CAPTURING)}")
 
 

@@ -89,6 +89,13 @@ class Event(msgspec.Struct, frozen=True, kw_only=True):
     code: str = ""
 
 
+class Trail(msgspec.Struct, frozen=True):
+    """The way of a value through transfers and files, with a line for each server."""
+
+    heading: str
+    lines: tuple[str, ...]
+
+
 class Story(msgspec.Struct, frozen=True, kw_only=True):
     """The steps that led to the first violation of a run, in order, and a `note` on them.
 
@@ -107,6 +114,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     look_at: tuple[int, ...] = ()
     needs: tuple[int, ...] = ()
     states: tuple[str, ...] = ()
+    trails: tuple[Trail, ...] = ()
 
     @property
     def turning(self) -> int:

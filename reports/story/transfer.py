@@ -4,10 +4,11 @@ from typing import NamedTuple
 
 
 class Transfer(NamedTuple):
-    """Bytes of a TCP connection, from `src` to `dst`. Times are nanoseconds.
+    """Bytes of a TCP connection or of a datagram, from `src` to `dst`. Times are nanoseconds.
 
     Connections are numbered in the order in which a node, the `dialler`, has called a `port` of the other one.
-    `is_late` says that a fault has held or delayed the bytes.
+    A datagram has the connection 0. `is_late` says that a fault has held or delayed the bytes. `data` may have only
+    the first of them.
     """
 
     connection: int
@@ -19,3 +20,4 @@ class Transfer(NamedTuple):
     sent: int
     arrived: int
     is_late: bool
+    data: bytes = b""

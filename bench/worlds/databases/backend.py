@@ -106,6 +106,10 @@ class Backend(ABC):
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
         """See the lever `Writes`. Only a back end that fires the moment `writes` is asked."""
 
+    def release(self, name: str) -> list[int]:
+        """See `TracedWorld`. Only a back end with a tracer is asked."""
+        raise NotImplementedError
+
     def limits(self, servers: Mapping[str, Server]) -> list[str]:
         """Sentences on what these servers have done that this back end does not support."""
         return []

@@ -264,7 +264,7 @@ class End:
 
     def _post(self, flag: Flag, deliver: Callable[[], None]) -> None:
         """Send a packet that TCP does not repeat if it is lost."""
-        self._wire.post(flag.value, self._ends.timers.now, deliver)
+        self._wire.signal(Packet(self.peer, flag), deliver)
 
     def _probe(self) -> None:
         self._post(Flag.PROBE, self.peer.answer_probe)

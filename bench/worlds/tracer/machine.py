@@ -10,8 +10,9 @@ from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import derive
 
 from ..nodes.clock import WrongClock
+from .file_calls import FileCalls
 from .simulation import Simulation
-from .tracer import LOOK, Slice
+from .tracer import LOOK, Extent, Slice
 
 APART: Final = 3 * MILLISECOND
 """Machines start about so long after each other, as real ones do: many programs take their clock for a random seed."""
@@ -37,6 +38,8 @@ class Machine:
         """How long it takes its programs to read the clock."""
         self.starts = 0
         """How many programs it has started."""
+        self.file_calls: FileCalls | None = None
+        """Is set if the calls on its files are kept."""
         self._simulation = simulation
         self._tracer = simulation.tracer
         self._ran = ran
@@ -94,9 +97,16 @@ class Machine:
         """End all its processes. The files keep all that was written."""
         if self.up:
             self._tracer.kill(self.number)
+        if self.file_calls is not None:
+            self.file_calls.kill()
         self.up = self.paused = self._is_before_moment = False
         self.code = self._wakes = None
         self._input.clear()
+
+    def release(self) -> list[int]:
+        """Stop its processes for good, so that a debugger can attach. Returns their ids."""
+        self.paused = True
+        return self._tracer.release(self.number) if self.up else []
 
     def pause(self) -> None:
         self.paused = True
@@ -157,6 +167,8 @@ class Machine:
         self._free, self.code = done.time, done.code
         self._simulation.note(self.name, done)
         lasts = self._delay(done.time, now)
+        if self.file_calls is not None:
+            self.file_calls.end_slice(done.moment and done.moment[0], self._simulation.now + lasts)
         self._ran(done, lasts)
         for number in done.woken:
             self._simulation.timers.call(lasts, self._simulation.wakes[number])
@@ -166,8 +178,11 @@ class Machine:
         if done.next is not None:
             self._plan(done.next, now)
 
-    def _stops(self, step: Step, time: int) -> bool:
-        return self._simulation.at_point(self.name, self._sites.point(step, time))
+    def _stops(self, step: Step, time: int, extent: Extent) -> bool:
+        stops = self._simulation.at_point(self.name, self._sites.point(step, time))
+        if self.file_calls is not None:
+            self.file_calls.add(step, extent, self._simulation.now + self._delay(time, self._time), is_stopped=stops)
+        return stops
 
     def _pass_moment(self, moment: Moment, type_: str, starts: int) -> None:
         if not self.up or self.starts != starts:

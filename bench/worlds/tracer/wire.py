@@ -1,6 +1,6 @@
 """One direction between two traced machines. It decides when each packet arrives, in virtual time."""
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 from enum import Enum
 from random import Random
 from typing import Final, NamedTuple, Protocol
@@ -62,21 +62,25 @@ class Packet(NamedTuple):
         return self.flag in (Flag.SYN, Flag.SYN_ACK, Flag.ACK)
 
 
+class Tap(Protocol):
+    """Watches the packets of connections on one wire, and changes nothing."""
+
+    def arrived(self, packet: Packet) -> None: ...
+
+    def lost(self, packet: Packet) -> None: ...
+
+
 class Wire(Link):
     """`latencies` draws how long packets take; a wire within one machine has none.
 
-    `note` is told each arrival. `carried` is given the packets of connections that arrive with data.
+    `note` is told each arrival.
     """
 
     def __init__(
-        self,
-        timers: Timers,
-        latencies: Random | None,
-        note: Callable[[bytes], None],
-        carried: Callable[[Packet], None] | None = None,
+        self, timers: Timers, latencies: Random | None, note: Callable[[bytes], None], tap: Tap | None = None
     ) -> None:
         super().__init__()
-        self._carried = carried
+        self._tap = tap
         self._timers = timers
         self._latencies = latencies
         self._note = note
@@ -90,6 +94,11 @@ class Wire(Link):
     @property
     def is_blocked(self) -> bool:
         return bool(self.cuts) or not self._has_power
+
+    @property
+    def kept(self) -> Sequence[Packet]:
+        """The packets that a fault keeps back."""
+        return self._kept
 
     def set_power(self, has_power: bool) -> None:
         """Packets for a machine without power wait as in a cut, because their sender would repeat them."""
@@ -115,11 +124,13 @@ class Wire(Link):
                 self._kept.append(packet)
             else:
                 packet.receiver.has_gap = True
+                self._lose(packet)
 
     def send(self, packet: Packet, sent: int) -> None:
         """Carry a packet of a connection, which leaves at the time `sent`."""
         receiver, due = packet.receiver, self.due(len(packet.data), sent)
         if due is None:
+            self._lose(packet)
             packet, due = Packet(receiver, Flag.RST), sent
         receiver.latest = max(receiver.latest, due + self._latency(), sent)
         self._timers.call(receiver.latest - self._timers.now, self._arrive, packet)
@@ -134,6 +145,20 @@ class Wire(Link):
 
         if (due := self.due(len(datagram), sent, is_datagram=True)) is not None:
             self._timers.call(max(due + self._latency(), sent) - self._timers.now, arrive)
+
+    def signal(self, packet: Packet, deliver: Callable[[], None]) -> None:
+        """Carry a packet of a connection that TCP does not repeat if it is lost. It leaves now."""
+
+        def arrive() -> None:
+            if self._tap is not None:
+                self._tap.arrived(packet)
+            deliver()
+
+        self.post(packet.flag.value, self._timers.now, arrive)
+
+    def _lose(self, packet: Packet) -> None:
+        if self._tap is not None:
+            self._tap.lost(packet)
 
     def _latency(self) -> int:
         return 0 if self._latencies is None else int(self._latencies.uniform(FASTEST, SLOWEST))
@@ -181,6 +206,6 @@ class Wire(Link):
 
     def _deliver(self, packet: Packet) -> None:
         self._note(packet.flag.value + packet.data)
-        if self._carried is not None and packet.data and not packet.receiver.is_closed:
-            self._carried(packet)
+        if self._tap is not None:
+            self._tap.arrived(packet)
         packet.receiver.receive(packet.flag, packet.data)

@@ -1,7 +1,8 @@
 """Faults on the network between two traced programs. Each prints what it sees, with the virtual time."""
 
 import json
-import re
+import shutil
+import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import closing
@@ -11,14 +12,12 @@ from typing import Any
 import pytest
 from traced import needs_tracer
 
-from splitbrain import Fault, History
+from splitbrain import Fault
+from splitbrain.bench.worlds.tracer.capture import PacketCapture
 from splitbrain.bench.worlds.tracer.machine import Machine
 from splitbrain.bench.worlds.tracer.relay import Relay
 from splitbrain.bench.worlds.tracer.simulation import Simulation
 from splitbrain.nemesis.family import Family
-from splitbrain.reports.server_record import ServerRecord
-from splitbrain.reports.story.connections import with_connections
-from splitbrain.reports.story.story import Story
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer
@@ -62,9 +61,9 @@ while True: _thread.start_new_thread(serve, (socket.socket(fileno=listener._acce
 class Pair:
     """A server that echoes TCP and UDP, and a client."""
 
-    def __init__(self, simulation: Simulation, folder: Path) -> None:
+    def __init__(self, simulation: Simulation, folder: Path, capture: PacketCapture | None = None) -> None:
         self.simulation, self.folder = simulation, folder
-        self.relay = Relay(simulation, ADDRESSES, lambda name: self.machines[name].wake(), trace=True)
+        self.relay = Relay(simulation, ADDRESSES, lambda name: self.machines[name].wake(), trace=True, capture=capture)
         self.machines = {name: self._machine(name) for name in ADDRESSES}
         self.start("server", ECHO)
 
@@ -194,19 +193,54 @@ def test_a_killed_server_s_port_is_in_use_for_a_minute(pair: Pair, has_power: bo
     assert json.loads((pair.folder / "server").read_text())[0] == word
 
 
-def test_a_story_names_the_bytes_that_a_hold_has_kept_back(pair: Pair) -> None:
+def test_the_relay_notes_the_bytes_that_a_hold_has_kept_back(pair: Pair) -> None:
     pair.start("client", "at(0.5); end = dial(); echo(end); at(1.5); end.sendall(b'abc'); end.recv(3); at(9)")
     pair.run(1)
     pair.disturb("links.hold")
     pair.run(2)
     pair.relay.mend("client", "server", 0)
     pair.run(3)
-    servers = ServerRecord(names=tuple(ADDRESSES), asked={}, roles=(), logs=())
-    story = with_connections(Story(sentences=()), History(()), servers, pair.relay.transfers, 0, 3 * SECOND)
-    assert [re.sub(r"(\.\d)\d\d s", r"\1 s", event.text) for event in story.events] == [
-        "Connection 1, from client to server:7000, carries 4 bytes there and 4 back until 2.0 s",
-        "server receives 3 bytes late from client, on connection 1: sent from 1.5 s on, and complete at 2.0 s",
+    assert [(each.src, each.data, each.is_late, each.arrived // SECOND) for each in pair.relay.transfers] == [
+        ("client", b"x", False, 0),
+        ("server", b"x", False, 0),
+        ("client", b"abc", True, 2),
+        ("server", b"abc", False, 2),
     ]
+
+
+DATAGRAM = "socket.socket(type=socket.SOCK_DGRAM).sendto"
+
+
+def test_the_relay_keeps_the_data_that_never_arrives(pair: Pair) -> None:
+    pair.start("client", f"at(0.5); end = dial(); at(1.5); end.sendall(b'held'); {DATAGRAM}(b'lost', SERVER); at(9)")
+    pair.run(1)
+    pair.relay.cut("client", "server", 0)
+    pair.run(2)
+    assert sorted(each.data for each in pair.relay.undelivered) == [b"held", b"lost"]
+    assert not pair.relay.transfers
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("tshark"), reason="needs tshark")
+def test_tshark_reads_large_writes_datagrams_and_refusals(tmp_path: Path) -> None:
+    with closing(Simulation(tmp_path, seed=1)) as simulation:
+        capture = PacketCapture(tmp_path / "network.pcap", simulation.timers)
+        pair = Pair(simulation, tmp_path, capture)
+        refused = f"{DATAGRAM}(b'no', (SERVER[0], 1)); attempt('in', lambda: socket.socket().connect((SERVER[0], 1)))"
+        pair.start(
+            "client", f"at(0.5); end = dial(); end.sendall(bytes(99999)); {DATAGRAM}(b'hi', SERVER); {refused}; at(9)"
+        )
+        with closing(pair.relay), closing(capture):
+            pair.run(2)
+
+    def field(name: str, condition: str) -> list[str]:
+        tshark = ["tshark", "-n", "-r", str(tmp_path / "network.pcap"), "-Y", condition, "-T", "fields", "-e", name]
+        return subprocess.run(tshark, capture_output=True, text=True, check=True).stdout.split()
+
+    assert sum(map(int, field("tcp.len", "tcp.dstport == 7000"))) == 99_999
+    assert field("udp.payload", "ip.src == 198.18.0.2 && udp.dstport == 7000") == [b"hi".hex()]
+    assert field("icmp.code", "icmp && udp.dstport == 1") == ["3"]
+    assert field("tcp.srcport", "tcp.flags.reset == 1") == ["1"]
 
 
 def test_a_handshake_under_a_cut_times_out_as_on_linux(pair: Pair) -> None:

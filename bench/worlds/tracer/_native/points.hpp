@@ -9,7 +9,15 @@ namespace tracer {
 // Long enough for the bench to begin the fault.
 constexpr Time wait_at_point = millisecond;
 
-// The server sets it. A question has the call, a flag, and one or two paths, each with a zero after it.
+// The place of a write in its file, and its first bytes. Of a truncation, `start` is the new size.
+struct Extent {
+    int64_t start = -1, size = 0;
+    std::string bytes;
+
+    std::string encoded() const { return std::to_string(start) + '\0' + std::to_string(size) + '\0' + bytes; }
+};
+
+// The server sets it. A question has the call, a flag and two paths, each with a zero after it, and then an extent.
 inline std::function<bool(const std::string&)> ask_bench;
 
 // The path of a file, or of a name in a directory, from the node's directory on.
@@ -21,9 +29,10 @@ inline std::string path_on(const Disk& disk, const Descriptor& file, const std::
 // Whether the thread stops before its call. Then the slice ends, and no file changes until the call is repeated.
 // The flag says of a write that the file is empty, and of a sync that other files have unsynced writes.
 inline bool stops_at_point(Thread& thread, Disk& disk, std::string call, const std::string& path, bool flag = false,
-                           const std::string& new_path = "") {
+                           const std::string& new_path = "", const Extent& extent = {}) {
     if (&disk != disk_of(thread.node()) || disk.past_point.erase(thread.id)) return false;
-    if (!ask_bench(call + '\0' + (flag ? "1" : "") + '\0' + path + '\0' + new_path)) return false;
+    std::string question = call + '\0' + (flag ? "1" : "") + '\0' + path + '\0' + new_path + '\0' + extent.encoded();
+    if (!ask_bench(question)) return false;
     disk.moment = Moment::point;
     disk.blocked_until = std::max(disk.blocked_until, now() + wait_at_point);
     Wait& wait = thread.wait.emplace();
@@ -36,9 +45,10 @@ inline bool stops_at_point(Thread& thread, Disk& disk, std::string call, const s
     return true;
 }
 
-inline bool stops_before_write(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status) {
+inline bool stops_before_write(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status,
+                               const Extent& extent = {}) {
     if (!status.st_nlink) return false;  // it is lost in any case
-    return stops_at_point(thread, disk, "write", path_on(disk, file), !status.st_size);
+    return stops_at_point(thread, disk, "write", path_on(disk, file), !status.st_size, "", extent);
 }
 
 inline bool stops_before_sync(Thread& thread, Disk& disk, const Descriptor& file, const struct stat& status) {

@@ -80,6 +80,18 @@ inline Range range_of_write(const Thread& thread, const Channel& file, int flags
     return {Word(start), start + std::min<Word>(count, INT32_MAX)};
 }
 
+// The same range, with the first bytes that will be in it. Reports show them.
+inline Extent extent_of_write(const Thread& thread, Range range) {
+    constexpr size_t most = 16 << 10;
+    std::vector<iovec> parts{{reinterpret_cast<void*>(thread.argument(1)), thread.argument(2)}};
+    if (thread.call() != SYS_write && thread.call() != SYS_pwrite64)
+        parts = load_array<iovec>(thread, thread.argument(1), thread.argument(2));
+    std::string bytes(std::min<Word>(range.end - range.start, most), 0);
+    iovec local{bytes.data(), bytes.size()};
+    bytes.resize(std::max<ssize_t>(0, process_vm_readv(thread.id, &local, 1, parts.data(), parts.size(), 0)));
+    return {int64_t(range.start), int64_t(range.end - range.start), bytes};
+}
+
 // The flags of a file, with those that stand for the options of pwritev2.
 inline int flags_of_write(const Channel& file, Word options) {
     constexpr Word appends = 0x10;  // RWF_APPEND, which old headers lack
@@ -99,7 +111,7 @@ inline void write_file_part(Thread& thread, Channel& channel) {
     if (!disk->let_through.count(thread.id)) require_space(*disk, channel, range);
     if (is_held(thread, *disk) || range.start == range.end) return;
     bool syncs = flags & O_DSYNC && disk == disk_of(thread.node());
-    if (stops_before_write(thread, *disk, channel.copy, channel.status)) return;
+    if (stops_before_write(thread, *disk, channel.copy, channel.status, extent_of_write(thread, range))) return;
     if (syncs && stops_before_sync(thread, *disk, channel.copy, channel.status)) return;
     if (syncs && fails(*disk, disk->errors.syncs)) throw Refusal{EIO};
     note_write(thread, *disk, channel.copy, range.start, range.end, range.end - range.start);
@@ -124,7 +136,7 @@ inline void on_ftruncate(Thread& thread) {
     int64_t size = thread.argument(1);
     if (!disk || size < 0 || is_held(thread, *disk)) return;
     const char* call = size > channel.status.st_size ? "extend" : "truncate";
-    if (!stops_at_point(thread, *disk, call, path_on(*disk, channel.copy)))
+    if (!stops_at_point(thread, *disk, call, path_on(*disk, channel.copy), false, "", {size}))
         note_truncation(thread, *disk, channel.copy, size);
 }
 

@@ -1,0 +1,52 @@
+"""`splitbrain replay --stop-at`"""
+
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+from splitbrain.reports.summary import Line
+from splitbrain.reports.times import TimeFormat
+from splitbrain.support.units import SECOND
+
+from ..definition.test import Test
+from ..directories.directory import CAPTURE, DATA, LOGS, read_plan
+from ..driving.preparation import prepare
+from ..inquiry.divergence import Observed
+from ..inquiry.snapshot import Snapshot, take_snapshot
+from .json_output import Output
+from .terminal import reporter, show, shown_path
+
+
+def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str, *, pcap: bool) -> Output:
+    """Repeat the recorded run up to a time (nanoseconds), and show the files that are kept `beside` its replays."""
+    folder = beside.with_name(f"{beside.name}-at-{time / SECOND:.9f}".rstrip("0").rstrip(".") + "s")
+    with reporter(label) as progress:
+        snapshot = take_snapshot(prepare(test, read_plan(recorded), pcap=pcap), time, folder, progress, pcap=pcap)
+    before = {each.index: each for each in Observed.stored(recorded).operations}
+    answered = [each for each in snapshot.history.operations if each.outcome == "ok"]
+    is_same = all(before.get(each.index) == each for each in answered)
+    show(list(_lines(snapshot, folder, time, is_same=is_same)))
+    return 0, lambda: {
+        "kind": "snapshot",
+        "recorded": shown_path(recorded),
+        "same": is_same,
+        "t": snapshot.time / SECOND,
+        "folder": shown_path(folder),
+        "cores": [{"node": it.server, "program": it.program, "core": shown_path(it.path)} for it in snapshot.cores],
+        "warnings": snapshot.warnings,
+    }
+
+
+def _lines(snapshot: Snapshot, folder: Path, asked: int, *, is_same: bool) -> Iterator[Line]:
+    why = ", when the servers were ready after the heal" * (snapshot.time > asked)
+    yield Line(f"Stopped at {TimeFormat(digits=4).at(snapshot.time)}{why}.", "strong", verdict=True)
+    if not is_same:
+        yield Line("warning: the answers so far differ from the recorded ones; replay it all to see why", "unsure")
+    yield from (Line(f"warning: {text}", "unsure") for text in snapshot.warnings)
+    if snapshot.down:
+        yield Line(f"Down at that time: {' '.join(snapshot.down)}")
+    for core in snapshot.cores:
+        yield Line(f"  {shlex.join(('gdb', core.program, shown_path(core.path)))}", "command")
+    for what, name in (("Data", DATA), ("Logs", LOGS), ("Packets", CAPTURE)):
+        if (folder / name).exists():
+            yield Line(f"{what}: {shown_path(folder / name)}", "dim")

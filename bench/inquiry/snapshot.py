@@ -1,0 +1,108 @@
+"""Repeats a run of simulated servers up to a time, and keeps their files and a core file of each process."""
+
+import os
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, cast
+
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.reports.times import TimeFormat
+
+from ..directories.directory import CAPTURE, DATA, LOGS, explained
+from ..driving.driver import Progress, Record, drive
+from ..driving.preparation import Prepared
+from ..driving.runner import Runner
+from ..driving.spans import narrowed
+from ..judging.live_check import Watch
+from ..worlds.kind import Setting
+from ..worlds.loops import own_loop
+from ..worlds.world import TracedWorld
+
+CORES: Final = "cores"
+PATIENCE: Final = 300
+"""Seconds that gdb has for one core file."""
+
+
+@dataclass(frozen=True)
+class Core:
+    """The core file of a process of a server, and the path of its program."""
+
+    server: str
+    program: str
+    path: Path
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """The run has stopped at `time`, in nanoseconds since it began. `down` are the servers without a process."""
+
+    time: int
+    history: History
+    cores: Sequence[Core]
+    down: Sequence[str]
+    warnings: Sequence[str]
+
+
+def take_snapshot(
+    prepared: Prepared, time: int, folder: Path, progress: Callable[[Progress], None], *, pcap: bool
+) -> Snapshot:
+    """Run up to the time, in nanoseconds since the start. The folder is replaced, and gets the logs, files and cores.
+
+    Raises UsageError if the servers are not simulated programs, or if the run ends sooner.
+    """
+    test = prepared.test
+    if not prepared.kind.abilities(test).traced:
+        raise UsageError(f"--stop-at is for real servers in --world simulated, and this run of {test.system} is none")
+    with explained(folder):
+        shutil.rmtree(folder, ignore_errors=True)
+        (folder / LOGS).mkdir(parents=True)
+        (folder / CORES).mkdir()
+    watch = Watch(prepared.workload.checkers, False) if test.stop_on_violation else None
+    capture = folder / CAPTURE if pcap else None
+    setting = Setting(test, prepared.system, prepared.deployment, folder / LOGS, capture, folder / DATA)
+    try:
+        with closing(Record(None, watch)) as events, own_loop(), prepared.kind.open(setting) as world:
+            runner, began = Runner(test, prepared.system, prepared.workload, prepared.plan, events), world.now
+            ending = drive(runner, world, watch, progress, prepared, until=began + time)
+            if not ending.can_go_on:
+                end = ending.interrupted or f"the run ends at {TimeFormat(began).at(world.now)}: give an earlier time"
+                raise UsageError(f"--stop-at: {end}")
+            stopped, processes = world.now - began, cast(TracedWorld, world).release()
+            progress(Progress("writing core files", world.now, runner.operations))
+            made = [each for name, ids in processes.items() for each in _cores(name, ids, folder / CORES)]
+    except BaseException:
+        shutil.rmtree(folder, ignore_errors=True)
+        raise
+    return Snapshot(
+        stopped,
+        History.from_events(narrowed(events.events, world.record().spans)),
+        [each for each in made if isinstance(each, Core)],
+        [name for name, ids in processes.items() if not ids],
+        [*dict.fromkeys(each for each in made if isinstance(each, str))],
+    )
+
+
+def _cores(server: str, ids: Sequence[int], folder: Path) -> Iterator[Core | str]:
+    """For each of a server's stopped processes its core file, or a sentence on why it has none."""
+    if shutil.which("gdb") is None:
+        yield "there are no core files, because gdb is not installed: install it, and replay again"
+        return
+    for number, process in enumerate(ids, 1):
+        path = folder / (f"{server}.core" if len(ids) == 1 else f"{server}-{number}.core")
+        offline = ("-iex", "set debuginfod enabled off", "-iex", "set auto-load off")
+        command = ("gdb", "-nx", "-batch", "-readnever", *offline, "-p", str(process), "-ex", f"gcore {path.name}")
+        try:
+            program = os.readlink(f"/proc/{process}/exe")
+            done = subprocess.run(command, cwd=folder, capture_output=True, timeout=PATIENCE, check=False)
+        except (OSError, subprocess.TimeoutExpired) as error:
+            yield f"{path.name} is missing: {error}"
+            continue
+        said = " ".join(done.stderr.decode(errors="replace").strip().splitlines()[-2:])
+        yield (
+            Core(server, program, path) if not done.returncode else f"{path.name} is missing, because gdb said: {said}"
+        )

@@ -1,0 +1,47 @@
+// Lets go of a node's processes for good, so that a debugger can attach to them. They end with the tracer.
+#pragma once
+#include <cinttypes>
+#include <sstream>
+
+#include "address_space.hpp"
+#include "calls/table.hpp"
+
+namespace tracer {
+
+// Runtimes and the tracer reserve gigabytes of addresses that cannot be read. gdb would write them to a core file.
+inline void leave_reservations_out_of_core(Thread& thread) {
+    std::istringstream mappings(read_file("/proc/" + std::to_string(thread.id) + "/maps"));
+    for (std::string line; std::getline(mappings, line);) {
+        Word start, end;
+        char readable;
+        if (sscanf(line.c_str(), "%" SCNx64 "-%" SCNx64 " %c", &start, &end, &readable) == 3 && readable == '-')
+            inject(thread, vdso_call_address(), SYS_madvise, {start, end - start, MADV_DONTDUMP});
+    }
+}
+
+// Each thread stops where it is, and a call in which it waits is not carried out. Returns the ids of the processes.
+inline std::vector<pid_t> release(Node& node) {
+    end_killed_processes(node);
+    std::set<pid_t> prepared;
+    Word all_signals = -1;
+    for (Thread& thread : node.threads) {
+        trace(PTRACE_SETSIGMASK, thread.id, sizeof all_signals, &all_signals);
+        if (thread.is_entering) {
+            execute(thread, SYS_getpid);
+            answer(thread, -EINTR);
+        }
+        read_registers(thread);
+        if (thread.wait && prepared.insert(thread.process.id).second) leave_reservations_out_of_core(thread);
+    }
+    for (Thread& thread : node.threads) {
+        syscall(SYS_tgkill, thread.process.id, thread.id, SIGSTOP);
+        trace(PTRACE_DETACH, thread.id);
+    }
+    std::vector<pid_t> ids;
+    for (const Process& process : node.processes) ids.push_back(process.id);
+    node.threads.clear();
+    node.processes.clear();
+    return ids;
+}
+
+}  // namespace tracer

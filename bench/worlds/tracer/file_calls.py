@@ -1,0 +1,53 @@
+"""Keeps the calls with which a traced machine changes and syncs its files, for the report of a failure."""
+
+from splitbrain.nemesis.fault import Moment
+from splitbrain.nemesis.sites import Step
+from splitbrain.reports.traffic.observations import FileCall
+
+from .simulation import Simulation
+from .tracer import Extent
+
+
+class FileCalls:
+    """`calls` are in the order of time. The tracer does not say which sync ends, so overlapping ones get no end."""
+
+    def __init__(self, simulation: Simulation, name: str) -> None:
+        self.calls: list[FileCall] = []
+        self._simulation = simulation
+        self._name = name
+        self._is_sync_named = False
+        """Whether the last call is a sync of the present slice."""
+        self._syncs = 0
+        """The number of syncs that are under way."""
+        self._only_sync: int | None = None
+        """The place of the sync that is under way, unless another one has overlapped with it."""
+
+    def add(self, step: Step, extent: Extent, time: int, *, is_stopped: bool) -> None:
+        """The machine is about to make a call."""
+        start, size, data = extent.start, extent.size, self._simulation.kept(extent.data)
+        self.calls.append(
+            FileCall(self._name, time, step.call, step.path, step.new_path, start, size, data, is_stopped)
+        )
+        self._is_sync_named = step.call == "sync"
+
+    def end_slice(self, moment: Moment | None, time: int) -> None:
+        """The start and the end of a sync each end a slice. The data of that slice leaves at the same time."""
+        if moment == "sync_start":
+            call = self.calls.pop() if self._is_sync_named else FileCall(self._name, time, "sync", "")
+            self._only_sync = None if self._syncs else len(self.calls)
+            self._syncs += 1
+            self.calls.append(call._replace(time=time))
+        elif moment == "sync_done":
+            self._syncs -= 1
+            self._end_sync(ended=time)
+        self._is_sync_named = False
+
+    def kill(self) -> None:
+        self._syncs = 0
+        self._end_sync(is_cut_short=True)
+
+    def _end_sync(self, ended: int | None = None, *, is_cut_short: bool = False) -> None:
+        if (place := self._only_sync) is not None:
+            call = self.calls[place]
+            takes = None if ended is None else ended - call.time
+            self.calls[place], self._only_sync = call._replace(takes=takes, is_cut_short=is_cut_short), None

@@ -1,0 +1,75 @@
+"""Keeps the data that traced nodes send to each other, for the report of a failure."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from itertools import count
+from typing import Final
+
+from splitbrain.reports.story.transfer import Transfer
+
+from .capture import PacketCapture
+from .simulation import Simulation
+from .wire import SLOWEST, Packet
+
+_PORT, _PAYLOAD = slice(22, 24), slice(28, None)
+"""The receiver's port and the data, in a packet of IP with a datagram."""
+LATE: Final = 2 * SLOWEST
+"""Data that takes longer was held by a fault. Without one, a packet may still wait for the packet before it."""
+
+
+class TrafficLog:
+    """`transfers` has the data that has arrived, in the order of arrival."""
+
+    def __init__(self, simulation: Simulation) -> None:
+        self.transfers: list[Transfer] = []
+        self._simulation = simulation
+        self._lost: list[Transfer] = []
+        self._datagrams: dict[int, Transfer] = {}
+        """Those that have not arrived, by their numbers."""
+        self._numbers = count()
+
+    def add(self, src: str, dst: str, packet: Packet, *, is_lost: bool) -> None:
+        """A packet of a connection has arrived now, or is lost."""
+        if packet.data:
+            (self._lost if is_lost else self.transfers).append(self._transfer(src, dst, packet))
+
+    def posted(self, src: str, dst: str, packet: bytes, sent: int) -> int:
+        """A packet of IP with a datagram leaves. Returns its number."""
+        number, port, data = next(self._numbers), int.from_bytes(packet[_PORT]), packet[_PAYLOAD]
+        kept = self._simulation.kept(data)
+        self._datagrams[number] = Transfer(0, src, port, src, dst, len(data), sent, sent, False, kept)
+        return number
+
+    def delivered(self, number: int) -> None:
+        """The datagram with this number has arrived now."""
+        datagram, now = self._datagrams.pop(number), self._simulation.now
+        self.transfers.append(datagram._replace(arrived=now, is_late=now - datagram.sent > LATE))
+
+    def undelivered(self, waiting: Iterable[tuple[str, str, Packet]]) -> list[Transfer]:
+        """The data that is lost or still `waiting` on its wire, in the order of sending."""
+        held = [self._transfer(src, dst, packet) for src, dst, packet in waiting if packet.data and src != dst]
+        return sorted((*self._lost, *self._datagrams.values(), *held), key=lambda each: each.sent)
+
+    def _transfer(self, src: str, dst: str, packet: Packet) -> Transfer:
+        sent, now, data = packet.sent, self._simulation.now, self._simulation.kept(packet.data)
+        return Transfer(*packet.receiver.connection, src, dst, len(packet.data), sent, now, now - sent > LATE, data)
+
+
+@dataclass(frozen=True)
+class WireTap:
+    """Shows the packets of the wire from `src` to `dst` to the log and to the capture."""
+
+    src: str
+    dst: str
+    log: TrafficLog | None
+    capture: PacketCapture | None
+
+    def arrived(self, packet: Packet) -> None:
+        if self.capture is not None:
+            self.capture.segment(packet)
+        if self.log is not None:
+            self.log.add(self.src, self.dst, packet, is_lost=packet.receiver.is_closed or packet.receiver.has_gap)
+
+    def lost(self, packet: Packet) -> None:
+        if self.log is not None:
+            self.log.add(self.src, self.dst, packet, is_lost=True)

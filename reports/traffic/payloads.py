@@ -1,0 +1,49 @@
+"""Shows the bytes of a transfer or a write as text or in hex, without knowing their protocol."""
+
+import re
+from typing import Final
+
+_TEXT: Final = bytes(range(0x20, 0x7F)) + b"\t\n\r"
+_WORD: Final = re.compile(rb"([ -~]{5,})")
+
+
+def shown(data: bytes, limit: int, focus: int = 0) -> str:
+    """About `limit` characters of the data: its start, and its end or else the bytes at the place `focus`."""
+    as_words = _as_text if is_text(data) else _as_hex
+    room = limit if as_words is _as_text else limit // 3
+    if len(data) <= room:
+        return as_words(data)
+    head, tail = room * 2 // 3, room // 3
+    start = len(data) - tail if focus < head - tail // 2 else min(focus - tail // 2, len(data) - tail)
+    if start <= head:
+        return f"{as_words(data[: start + tail])} …"
+    return f"{as_words(data[:head])} … {as_words(data[start : start + tail])}" + " …" * (start + tail < len(data))
+
+
+def around(data: bytes, start: int, end: int) -> str:
+    """The bytes from `start` to `end`, with a few of their neighbours."""
+    as_words, more = (_as_text, 10) if is_text(data) else (_as_hex, 4)
+    return "…" * (start > more) + as_words(data[max(0, start - more) : end + more]) + "…" * (end + more < len(data))
+
+
+def shape(data: bytes) -> bytes:
+    """Payloads of one type of message mostly have the same shape: their first words, or their first byte and size."""
+    if is_text(data):
+        return b" ".join(re.findall(rb"\b[A-Za-z_]{2,}\b", data[:80])[:2])
+    return b"%b %d" % (data[:1], len(data).bit_length())
+
+
+def is_text(data: bytes) -> bool:
+    """Whether nine of ten of the first bytes are printable in ASCII."""
+    first = data[:400]
+    return len(first.translate(None, _TEXT)) * 10 <= len(first)
+
+
+def _as_text(data: bytes) -> str:
+    return data.decode("latin-1").encode("unicode_escape").decode("ascii").replace("`", r"\x60")  # It would end code.
+
+
+def _as_hex(data: bytes) -> str:
+    """Five or more printable bytes in a row are shown as text, in quotes."""
+    parts = enumerate(_WORD.split(data))
+    return " ".join(f"“{_as_text(part)}”" if place % 2 else part.hex(" ") for place, part in parts if part)

@@ -1,0 +1,130 @@
+"""Follows a written value through transfers and files, by searching for its bytes."""
+
+import re
+from base64 import b64encode
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple, TypeVar
+
+from splitbrain.histories.operation import Operation, Value
+
+from ..story.event_sentences import written
+from ..story.story import Trail
+from ..story.transfer import Transfer
+from ..times import TimeFormat
+from ..words import keyed_request, plain, show
+from .observations import FileCall, Traffic
+from .payloads import around
+
+T = TypeVar("T", Transfer, FileCall)
+
+EARLIER: Final = 200
+"""Bytes that are in so many transfers or writes before a value is written have another meaning, and are not sought."""
+
+
+class Sighting(NamedTuple):
+    """A transfer or a write that has the value's bytes at the place `start`."""
+
+    carrier: Transfer | FileCall
+    start: int
+
+
+@dataclass(frozen=True)
+class Follower:
+    """Follows values up to the time `until`. `kills` has the times at which each of the servers was killed."""
+
+    traffic: Traffic
+    kills: Mapping[str, Sequence[int]]
+    until: int
+    clock: TimeFormat
+
+    def follow(self, write: Operation, client: str) -> tuple[Trail, list[Sighting]] | None:
+        """The way of the value that a client wrote. None if its bytes are found nowhere, or cannot be told apart."""
+        traffic, since = self.traffic, write.invoked
+        transfers = sorted((*traffic.transfers, *traffic.undelivered), key=lambda each: each.sent)
+        writes = [each for each in traffic.file_calls if each.data]
+        sent = _search(written(write), [(each.sent, each) for each in transfers], since, self.until)
+        stored = _search(written(write), [(each.time, each) for each in writes], since, self.until)
+        is_passed_on = any(each.src in self.kills and each.dst in self.kills for each in sent)
+        if not is_passed_on and not stored:
+            return None
+        lines, sightings = [], []
+        for server in self.kills:
+            coming = {each: found for each, found in sent.items() if each.dst == server}
+            own = {each: found for each, found in stored.items() if each.server == server}
+            arrival = self._first_arrival(coming)
+            clauses = [self._on_wire(arrival, coming)] if coming or is_passed_on else []
+            clauses += [self._in_files(own)] if stored else []
+            lines += [f"{server} {'; it '.join(clauses)}."] if clauses else []
+            sightings += [Sighting(each, coming[each].start()) for each in ([arrival] if arrival else [*coming][:1])]
+            sightings += [Sighting(each, own[each].start()) for each in [*own][:1]]
+        if not is_passed_on and len(self.kills) > 1:
+            lines.append("No transfer between servers is seen to have it, but they may encode it in another way.")
+        if any(len(each.data) < each.size for each in transfers if since <= each.sent <= self.until) or any(
+            len(each.data) < each.size for each in writes if since <= each.time <= self.until
+        ):
+            lines.append("Of some large transfers or writes, only the first bytes were searched.")
+        value, begun = show(written(write), 40), self.clock.at(since)
+        heading = f"The bytes of {value}, from {client}'s {keyed_request(write)} at {begun} to the violation"
+        return Trail(heading, tuple(lines)), sightings
+
+    def _first_arrival(self, coming: Iterable[Transfer]) -> Transfer | None:
+        lost = {*self.traffic.undelivered}
+        arrivals = (each for each in coming if each.arrived <= self.until and each not in lost)
+        return min(arrivals, key=lambda each: each.arrived, default=None)
+
+    def _on_wire(self, arrival: Transfer | None, coming: Mapping[Transfer, re.Match[bytes]]) -> str:
+        if arrival is not None:
+            return f"gets them from {arrival.src} at {self.clock.at(arrival.arrived)} {_quoted(coming[arrival])}"
+        if not coming:
+            return "is not sent them"
+        first = next(iter(coming))
+        fate = "never arrive" if first in self.traffic.undelivered else f"arrive at {self.clock.at(first.arrived)}"
+        return f"does not get them ({first.src} sends them at {self.clock.at(first.sent)}, and they {fate})"
+
+    def _in_files(self, own: Mapping[FileCall, re.Match[bytes]]) -> str:
+        if not own:
+            return "is not seen to write them to a file"
+        write = next(iter(own))
+        where = f"them to `{plain(write.path, 80)}` at {self.clock.at(write.time)} {_quoted(own[write])}"
+        if write.is_stopped:
+            return f"is stopped by a fault as it begins to write {where}"
+        killed = min((time for time in self.kills[write.server] if write.time <= time <= self.until), default=None)
+        path = write.path
+        for call in self.traffic.file_calls:
+            is_meanwhile = call.server == write.server and write.time <= call.time <= (killed or self.until)
+            if is_meanwhile and call.path in (path, ""):
+                if call.call == "sync" and not call.is_stopped:
+                    return f"writes {where}, and at {self.clock.at(call.time)} it {call.words(self.clock)}"
+                path = call.new_path or path
+        end = "" if killed is None else f" before it goes down at {self.clock.at(killed)}"
+        return f"writes {where}, and does not sync that file{end}"
+
+
+def _search(value: Value, timed: Sequence[tuple[int, T]], since: int, until: int) -> dict[T, re.Match[bytes]]:
+    """The transfers or writes between two times that have the value, in their order."""
+    earlier = [each.data for time, each in timed if time < since][-EARLIER:]
+    telling = [each for each in _patterns(value) if not any(re.search(each, data) for data in earlier)]
+    if not telling:
+        return {}
+    pattern = re.compile(b"|".join(telling))
+    return {each: found for time, each in timed if since <= time <= until and (found := pattern.search(each.data))}
+
+
+def _patterns(value: Value) -> Iterator[bytes]:
+    """The usual encodings: as text, in base64, and for a number in four bytes or more, in both orders.
+
+    A value of one character has none, because its bytes are everywhere.
+    """
+    text = str(value).encode(errors="replace")
+    if type(value) not in (int, str) or len(text) < 2:
+        return
+    yield rb"(?<![0-9])%b(?![0-9])" % re.escape(text)
+    yield rb'"%b"' % re.escape(b64encode(text))
+    if isinstance(value, int) and 0 <= value < 1 << 64:
+        size = 4 if value < 1 << 32 else 8
+        yield from (re.escape(value.to_bytes(size, "little")), re.escape(value.to_bytes(size, "big")))
+
+
+def _quoted(found: re.Match[bytes]) -> str:
+    return f"(`{around(found.string, found.start(), min(found.end(), found.start() + 24))}`)"
