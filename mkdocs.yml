@@ -35,6 +35,7 @@ nav:
       - how-to/own-nodes.md
       - how-to/assertions.md
       - how-to/workloads.md
+      - how-to/applications.md
       - how-to/databases.md
       - how-to/simulate-servers.md
       - how-to/debug-servers.md

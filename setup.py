@@ -23,9 +23,12 @@ DATA = [
     "README.md",
     "*.c",
     "*.h",
+    "entry_points/*",
     "static/*",
     "templates/*",
     "templates/*/*.py",
+    "templates/compose/*.*",
+    "templates/compose/tests/*",
     "templates/labs/*.md",
     "templates/labs/*/*.*",
 ]

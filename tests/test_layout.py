@@ -22,6 +22,7 @@ ORDERS = {
             "definition",
             "workloads",
             "worlds",
+            "applications",
             "directories",
             "judging",
             "driving",

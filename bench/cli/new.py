@@ -41,6 +41,14 @@ KINDS: Final = {
             PYTEST,
         ),
     ),
+    "compose": Kind(
+        "an application in a compose file, with tests in shell",
+        (
+            "splitbrain run compose.yaml --world simulated --until-failure",
+            "splitbrain explain",
+            "splitbrain run compose.yaml --world simulated -o REMOVE=after --seeds 10",
+        ),
+    ),
     "maelstrom": Kind(
         "a program that speaks Maelstrom's protocol",
         (
@@ -70,7 +78,7 @@ KINDS: Final = {
     help="; ".join(f"{name}: {kind.about}" for name, kind in KINDS.items()) + ".",
 )
 def command(directory: Path, kind: str) -> int:
-    """Write a small project into DIRECTORY: something to test, a client, and a test for pytest.
+    """Write a small project into DIRECTORY: something to test, its clients, and a test.
 
     Existing files are never replaced.
     """
@@ -82,7 +90,7 @@ def command(directory: Path, kind: str) -> int:
     first, *others = KINDS[kind].commands
     if directory.resolve() != Path.cwd():
         first = f"cd {shlex.quote(str(directory))} && {first}"
-    if find_spec(PYTEST) is None:
+    if others[-1] == PYTEST and find_spec(PYTEST) is None:
         others[-1] = f"pip install {PYTEST} && {PYTEST}"
     for line in (first, *others):
         click.echo(printable(f"  {line}"))
@@ -91,18 +99,22 @@ def command(directory: Path, kind: str) -> int:
 
 def write(kind: str, directory: Path) -> list[str]:
     """Write the files of such a project, and give their names. Raises UsageError if one of them is there already."""
-    files = sorted((TEMPLATES / kind).glob("*.py"))
-    for file in files:
-        if (directory / file.name).exists():
-            raise UsageError(f"{directory / file.name} exists already, and stays as it is: choose another directory")
+    template = TEMPLATES / kind
+    files = (file for file in sorted(template.rglob("*")) if file.is_file() and "__pycache__" not in file.parts)
+    contents = {file.relative_to(template).as_posix(): file.read_bytes() for file in files}
+    for name in contents:
+        if (directory / name).exists():
+            raise UsageError(f"{directory / name} exists already, and stays as it is: choose another directory")
     written: list[Path] = []
     try:
-        directory.mkdir(parents=True, exist_ok=True)
-        for file in files:
-            output_file.write(directory / file.name, [file.read_bytes()])
-            written.append(directory / file.name)
+        for name, content in contents.items():
+            (directory / name).parent.mkdir(parents=True, exist_ok=True)
+            output_file.write(directory / name, [content])
+            written.append(directory / name)
+            if content.startswith(b"#!"):  # An installed package does not keep the modes of its files.
+                (directory / name).chmod(0o755)
     except OSError as error:
         for path in written:  # half a project would be in the way of the next attempt
             path.unlink()
         raise UsageError(f"{directory}: cannot be written: {error.strerror}") from None
-    return [file.name for file in files]
+    return list(contents)

@@ -14,6 +14,7 @@ from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of
 from ..campaign.row import Row
 from ..campaign.words import last_line
+from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import place
 from ..exits import BAD_INPUT, worst
@@ -84,9 +85,12 @@ def command(
     """Run SYSTEM under a workload while faults are injected, and judge what happened.
 
     SYSTEM is a name (see `splitbrain list systems`), a Python file, or module:attribute. For a cluster that already
-    runs, it is a compose file or a cluster file (.toml).
+    runs, it is a compose file or a cluster file (.toml). With --world simulated, the services of a compose file are
+    started in the simulator.
     """
     test = requested.test(system, draw_seed() if seed is None else seed)
+    if catalogue.is_simulated_compose_file(test.system, test.world):
+        _announce_services(test)
     drawn = " (random)" if seed is None else ""
     if (seeds or 1) == 1 and not until_failure and not requested.coverage and junit is None:
         result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
@@ -106,6 +110,13 @@ def command(
         stored = junit is None or written(junit, xml)
     code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
     return code, lambda: {"kind": "series", **tally_document(series.tally, _place_of), "failure": failure}
+
+
+def _announce_services(test: Test) -> None:
+    """Say what each service runs, and which keys are not applied. That may also be why a start fails."""
+    application = catalogue.system(test.system, test.world, test.workload, test.options)
+    for limit in application.fault_model.note.split("; "):
+        announce(f"note: {limit}")
 
 
 def _place_of(row: Row) -> Path | None:

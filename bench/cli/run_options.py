@@ -38,7 +38,7 @@ class Requested:
 
     def test(self, system: str, seed: int) -> Test:
         """The test of that system and seed. Raises UsageError, ContractError if there can be none."""
-        tested = catalogue.system(system)
+        tested = catalogue.system(system, self.fields.get("world"), self.fields.get("workload"))
         fields = {name: value for name, value in self.fields.items() if value not in (None, ())}
         options = fields.pop("options", ())
         options += () if self.availability is None else (f"availability={self.availability}",)

@@ -41,7 +41,7 @@ def defaults_of(system: str, workload: str | None = None, world: str | None = No
     Of a system that is not there they are GENERAL: whoever runs the test will be told.
     """
     with suppress(SplitbrainError):
-        tested = catalogue.system(system)
+        tested = catalogue.system(system, world, workload)
         if world not in (None, "simulated") and tested.processes is not None:
             tested = tested.processes
         foreign = bool(tested.database or tested.program)

@@ -19,9 +19,11 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
+from splitbrain.errors import UsageError
+from splitbrain.support.loading import resolve
 from splitbrain.systems.running.names import is_cluster, is_url
 
-from .catalogue import SOLUTION
+from .catalogue import SOLUTION, is_simulated_compose_file
 from .test import Test
 
 SCRIPTS: Final = frozenset((".py", ".js", ".mjs", ".ts", ".rb", ".lua", ".pl", ".sh", ".jar"))
@@ -46,6 +48,10 @@ def hashes(test: Test) -> dict[str, str]:
     for file in _reached_from([*_modules(test), *_others(test)]):
         with suppress(OSError), open(file.path, "rb") as opened:
             found.setdefault(file.name, []).append(hashlib.file_digest(opened, "sha256").hexdigest()[:16])
+    if is_simulated_compose_file(test.system, test.world):
+        with suppress(UsageError):
+            of_services = resolve("splitbrain.bench.applications.declare:hashes_of")(test.system, dict(test.options))
+            found |= {name: [digest] for name, digest in of_services.items()}
     return {name: " ".join(sorted(digests)) for name, digests in sorted(found.items())}
 
 

@@ -30,13 +30,15 @@ class Calls:
     `faults` are the requests of the fault phase, without limit or pace: the runner sees to both. `probes` make one
     request of each f; after heal every client must get each of them answered. `final` are the last requests of the
     run, from `settle` nanoseconds after all clients were served again; or a generator of them, which comes to an end.
-    Each is tried once. Only a read without a `thread` is repeated if it does not succeed.
+    Each is tried once. Only a read without a `thread` is repeated if it does not succeed. With `warms_up`, the faults
+    of a database wait until a request has succeeded.
     """
 
     faults: Generator
     probes: tuple[Callable[[], Request], ...]
     final: tuple[Request, ...] | Generator = ()
     settle: int = 0
+    warms_up: bool = True
 
 
 @dataclass(frozen=True, repr=False)

@@ -62,7 +62,7 @@ def warm_up(test: Test, system: System, workload: Workload, calls: Calls, promis
 
     `promised` is the time within which the system serves each client (nanoseconds), if it promises that.
     """
-    if system.database is None or test.requests or workload.script:
+    if system.database is None or test.requests or workload.script or not calls.warms_up:
         return None
     stated = 0
     if system.database.starts_within != Database.starts_within:

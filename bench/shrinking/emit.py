@@ -16,6 +16,7 @@ from splitbrain.nemesis.plan import Aim, Outline, Plan
 from splitbrain.reports.explain import explain
 from splitbrain.reports.words import printable
 from splitbrain.support.units import SHORTEST, UNITS
+from splitbrain.systems.running.names import is_compose_file
 
 from ..definition.catalogue import canonical, is_solution, system_names
 from ..definition.generators import Request
@@ -91,7 +92,8 @@ def _function(name: str, constant: str, test: Test, folder: Path, comment: Seque
 
 
 def _has_paths(test: Test) -> bool:
-    return bool((test.binaries or ".py:" in test.system + test.workload) and named_paths(test))
+    names_files = test.binaries or is_compose_file(test.system) or ".py:" in test.system + test.workload
+    return bool(names_files and named_paths(test))
 
 
 def _way_back(folder: Path) -> str:
@@ -102,7 +104,7 @@ def _way_back(folder: Path) -> str:
 
 def _by_name(test: Test) -> bool:
     """Whether the test has to name its system, because no import finds it."""
-    return is_solution(test.system) or ".py:" in canonical(test.system)
+    return is_solution(test.system) or is_compose_file(test.system) or ".py:" in canonical(test.system)
 
 
 def _docstring(result: RunResult) -> str:

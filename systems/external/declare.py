@@ -94,7 +94,7 @@ def external(
 def deploy(servers: int, bug: str | None, groups: Mapping[str, Group] = MappingProxyType({})) -> Deployment:
     """Servers into which the bench cannot look, in the order of their groups."""
     names = {
-        _server_name(name, number): name
+        server_name(name, number): name
         for name, group in (groups or {SERVER: Group()}).items()
         for number in range(1, (group.servers or servers) + 1)
     }
@@ -107,7 +107,7 @@ def _replicas(database: Database) -> int:
     return max(sizes) if is_application(database) and sizes and all(sizes) else 0
 
 
-def _server_name(group: str, number: int) -> str:
+def server_name(group: str, number: int) -> str:
     """n1, db1, or etcd2-1 for the group etcd2."""
     return f"{'n' if group == SERVER else group}{'-' if group[-1].isdigit() else ''}{number}"
 

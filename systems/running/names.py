@@ -18,6 +18,12 @@ def is_cluster(name: str) -> bool:
     return is_url(name) or _FILE.fullmatch(name) is not None
 
 
+def is_compose_file(name: str) -> bool:
+    """Whether the name of a system is a compose file."""
+    found = _FILE.fullmatch(name)
+    return found is not None and found[1].lower() != "toml"
+
+
 def is_url(name: str) -> bool:
     """Whether the name is meant as a URL. A mistyped one must not be quoted in an error either."""
     return "://" in name or ("@" in name and ":" in name.rpartition("@")[0])

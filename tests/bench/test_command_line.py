@@ -446,7 +446,7 @@ def test_replay_warns_of_fields_that_it_does_not_know(capsys: pytest.CaptureFixt
 def test_255_for_our_own_error_with_the_way_to_its_traceback(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def fail(name: str) -> None:
+    def fail(*arguments: object) -> None:
         raise RuntimeError("two\nlines")
 
     monkeypatch.setattr("splitbrain.bench.definition.catalogue.system", fail)

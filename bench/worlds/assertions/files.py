@@ -119,13 +119,17 @@ class GrowingFile:
         self._position, self._checksum, self._overlap = 0, 0, b""
 
 
+def folder_of(server: str, workspace: Path) -> Path:
+    """The folder of a server's files. It lies beside the server's directory, so no fault of the disk reaches it."""
+    return workspace / f"assertions-{quote(server, safe='')}"
+
+
 class AssertionFiles:
     """The files of one server in a `workspace`. Its programs may know the workspace by another name, `known_as`."""
 
     def __init__(self, server: str, workspace: Path, deliver: Deliver, known_as: Path | None = None) -> None:
         self._server = quote(server, safe="")
-        self._folder = workspace / f"assertions-{self._server}"
-        """It lies beside the server's directory, so no fault of the disk reaches it."""
+        self._folder = folder_of(server, workspace)
         self._known_as = (known_as or workspace) / self._folder.name
         self._deliver = deliver
         self._count = 0

@@ -31,7 +31,8 @@ public:
         if (unwritten_.size() == batch) flush();
     }
 
-    void add_path(const std::string& path) {
+    void add_path(const std::string& seen) {
+        std::string path = outer_path(seen);
         if (path[0] == '/' && known_.insert(path).second) write_all(*paths_, {path.c_str(), path.size() + 1});
     }
 

@@ -7,6 +7,7 @@
 #include <climits>
 #include <deque>
 
+#include "container.hpp"
 #include "space.hpp"
 
 namespace tracer {
@@ -313,9 +314,17 @@ inline Disk* disk_of(const Node& node) {
     return found == disks.end() ? nullptr : &found->second;
 }
 
+// In a container, a file of a volume has the path that the volume has in its node's directory.
 inline std::string real_path(const Descriptor& file) {
-    char path[PATH_MAX];
-    return {path, size_t(std::max<ssize_t>(0, readlink(path_of(file).c_str(), path, sizeof path)))};
+    char text[PATH_MAX];
+    std::string path(text, std::max<ssize_t>(0, readlink(path_of(file).c_str(), text, sizeof text)));
+    std::string outer = outer_path(path);
+    if (outer == path || outer.rfind("/sys/", 0)) return path;
+    // A file that was opened outside, such as the log, may only seem to be in a volume.
+    struct stat own, named;
+    if (fstat(*file, &own) < 0) return path;
+    bool is_removed = path.size() > 10 && path.compare(path.size() - 10, 10, " (deleted)") == 0;
+    return is_removed || (lstat(outer.c_str(), &named) == 0 && named.st_ino == own.st_ino) ? outer : path;
 }
 
 // The disk that has this file or directory, if any.

@@ -12,7 +12,9 @@ using Inode = std::pair<dev_t, ino_t>;
 // By the wall clocks of the programs. A read does not change the time of access, as with the mount option `noatime`.
 struct FileTimes {
     std::optional<Time> modified, accessed;
-    Time born = 0;  // of a directory, in real time: it tells it from an earlier one that had its inode
+    // Of a directory, in real time: it tells it from an earlier one that had its inode.
+    Time born = 0;
+    std::optional<uint32_t> user, group;  // as chown has set them in a container
 };
 
 inline std::map<Inode, FileTimes> file_times;

@@ -1,6 +1,7 @@
 // The namespaces of the machines of a run. Each has its own network, and a server also has its own temporary folders.
 // They are made when they are first needed, and outlast the machine's programs.
 #pragma once
+#include "container.hpp"
 #include "interface.hpp"
 #include "temporary_folders.hpp"
 
@@ -39,13 +40,16 @@ inline void enter_network(uint32_t host) {
     present = host;
 }
 
-// From now on, a path means to the tracer what it means to the programs of this machine.
-inline void enter_folders(uint32_t host) {
+inline uint32_t owner_of_folders(uint32_t host) { return client_hosts.count(host) ? no_host : host; }
+
+// From now on, a path means to the tracer what it means to the programs of this machine, or of a container on it.
+inline void enter_folders(uint32_t host, const Container* container = nullptr) {
     static uint32_t present = no_host;
-    if (client_hosts.count(host)) host = no_host;
-    if (host == present) return;
+    host = owner_of_folders(host);
+    if (host == present && container == entered) return;
     if (hosts[host].mounts) {
         check(setns(*hosts[host].mounts, CLONE_NEWNS), "the folders of a server cannot be entered");
+        if (container) check(chroot(container->root.c_str()), "a container cannot be entered");
         check(chdir(workspace), "the workspace cannot be entered");
     } else {
         enter_folders(no_host);
@@ -53,6 +57,7 @@ inline void enter_folders(uint32_t host) {
         hosts[host].mounts = own_namespace("mnt");
     }
     present = host;
+    entered = container;
 }
 
 inline void enter_host(uint32_t host) {

@@ -19,6 +19,10 @@
 #define SYS_pidfd_send_signal 424
 #define SYS_io_uring_setup 425
 #endif
+#ifndef SYS_open_tree
+#define SYS_open_tree 428
+#define SYS_move_mount 429
+#endif
 #ifndef SYS_pidfd_open
 #define SYS_pidfd_open 434
 #define SYS_clone3 435

@@ -37,6 +37,8 @@ struct Name {
         name = path.substr(start);
         directory = Descriptor(open(path.substr(0, start).c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
         disk = disk_with(directory);
+        // A hidden link can only be made within one mount, which is that of the workspace.
+        if (disk && entered) directory = Descriptor(open(real_path(directory).c_str(), O_PATH | O_CLOEXEC));
         before = look();
     }
 

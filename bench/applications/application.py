@@ -1,0 +1,194 @@
+"""The adapter that starts the services of a compose file, and runs its test programs."""
+
+import fcntl
+import random
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.database import Check, Connection, Database, Group, Program, Site, Unknown
+
+from ..worlds.assertions.files import folder_of
+from ..worlds.assertions.lines import SETUP
+from ..worlds.tracer.simulation import WORKSPACE
+from .container import Container, mark
+from .execution import OUTPUT_FOLDER, Ending, execute
+from .templates import ANYTIME, EVENTUALLY, FINALLY, FIRST, ON_THIS_MACHINE, PARALLEL, Template, named
+
+HEALTH_TIME: Final = 8.0
+HEALTH_PAUSE: Final = 0.5
+"""Seconds that a health check may take, and seconds between two of them."""
+SHARE: Final = 0.9
+"""A program gets this part of its caller's time, so that its output and its assertions are read even if it hangs."""
+SETUP_TIME: Final = 60.0
+"""Seconds for which tests wait for the SDKs' `setup_complete`."""
+
+
+@dataclass(frozen=True)
+class Part:
+    """A service in a run. `names` are those of its containers. It is ready when it listens at one of its `ports`."""
+
+    container: Container
+    names: Sequence[str]
+    ports: Sequence[int] = ()
+    group: str = ""
+    """The group of its servers. A job has none."""
+    is_repeated: bool = False
+    """For a job: whether it runs again after a failure."""
+
+
+@dataclass
+class Application(Database):
+    """`parts` has the services by their names.
+
+    `jobs` are the services that run once: before the group under whose name they stand, or with "" after all groups.
+    `disks` has the server on whose disk each named volume lies. `within` is the time that checks have, in seconds.
+    """
+
+    parts: Mapping[str, Part]
+    jobs: Mapping[str, Sequence[str]]
+    disks: Mapping[str, str]
+    template: Template
+    within: float
+    groups: Mapping[str, Group] = field(default_factory=dict)
+    programs: Mapping[str, Program] = field(default_factory=dict)
+
+    def prepare(self, site: Site) -> None:
+        if site.first:
+            for part in self.parts.values():
+                for name in part.names:
+                    part.container.create(name, self.disks)
+
+    def before_start(self, site: Site) -> None:
+        self._run_jobs(site.group, site)
+
+    def commands(self, site: Site) -> Sequence[Sequence[str]]:
+        container = self._part(site).container
+        container.forget(site.name)
+        return [container.server_words(site.name)]
+
+    def environment(self, site: Site) -> Mapping[str, str]:
+        variables = self._part(site).container.variables(site.name, site.binaries)
+        return {**variables, OUTPUT_FOLDER: str(folder_of(site.name, WORKSPACE))}
+
+    def ready(self, site: Site) -> bool:
+        """Only its first start is awaited. Whether it recovers from a fault is for the tests to judge."""
+        part, was_ready = self._part(site), mark(site.name, "ready")
+        if not was_ready.exists():
+            if part.container.health:
+                self._check_health(part, site)
+            elif part.ports and not any(_listens(site, port) for port in part.ports):
+                raise Unknown(f"nothing listens at its port {part.ports[0]}: correct `ports`, or add a `healthcheck`")
+            was_ready.touch()
+        return True
+
+    def set_up(self, site: Site) -> None:
+        self._run_jobs("", site)
+        if any(each.service != ON_THIS_MACHINE for each in self.template.values()):
+            _wait_for_setup()
+        if names := named(self.template, FIRST):
+            name = random.SystemRandom().choice(names)  # In the simulator, the seed decides this too.
+            if (ending := self.run_test(name, 0, site)).code != 0:
+                raise ContractError(f"{name} failed before any fault: {ending.sentence}")
+
+    def connect(self, site: Site) -> Connection:
+        return Driver(self, site)
+
+    def checks(self) -> Sequence[Check]:
+        def check(name: str, within: float) -> Check:
+            return Check(name, partial(self._check, name), within=f"{within}s", timeout=f"{self.within}s")
+
+        repeated = [check(name, self.within) for name in named(self.template, EVENTUALLY)]
+        return [*repeated, *(check(name, 0) for name in named(self.template, FINALLY))]
+
+    def run_test(self, name: str, number: object, site: Site, seconds: float | None = None) -> Ending:
+        """Run a test program, with this number in `$ID`."""
+        program = self.template[name]
+        part = self.parts[program.service]
+        variables = {**part.container.variables(part.names[0], site.binaries), "ID": str(number)}
+        words = part.container.words(part.names[0], [program.path])
+        return _logged(name, execute(name, words, variables, SHARE * site.timeout if seconds is None else seconds))
+
+    def _part(self, site: Site) -> Part:
+        return next(part for part in self.parts.values() if part.group == site.group)
+
+    def _check(self, name: str, site: Site) -> str:
+        ending = self.run_test(name, 0, site)
+        return "" if ending.code == 0 else (ending.code and ending.output.strip()) or ending.sentence
+
+    def _check_health(self, part: Part, site: Site) -> None:
+        words = part.container.words(site.name, part.container.health)
+        ending = execute("healthcheck", words, part.container.variables(site.name, site.binaries), HEALTH_TIME)
+        if ending.code != 0:
+            time.sleep(HEALTH_PAUSE)
+            raise Unknown(f"its healthcheck fails: {ending.sentence}")
+
+    def _run_jobs(self, group: str, site: Site) -> None:
+        for job in self.jobs.get(group, ()):
+            part = self.parts[job]
+            for name in (each for each in part.names if not mark(each, "done").exists()):
+                words = part.container.words(name, part.container.command)
+                ending = _logged(job, execute(job, words, part.container.variables(name, site.binaries), site.timeout))
+                if ending.code != 0:
+                    raise (Unknown if part.is_repeated else ContractError)(f"{job} failed: {ending.sentence}")
+                mark(name, "done").touch()
+
+
+class Driver:
+    """A client. Each of its operations runs a test program, and its outcome is unknown unless that succeeds."""
+
+    reconnects = True
+
+    def __init__(self, application: Application, site: Site) -> None:
+        self._application = application
+        self._site = site
+
+    def invoke(self, op: Invocation) -> None:
+        end = time.monotonic() + SHARE * self._site.timeout
+        with _turn(op.f):
+            ending = self._application.run_test(op.f, op.input, self._site, end - time.monotonic())
+        if ending.code != 0:
+            raise Unknown(ending.sentence)
+
+    def close(self) -> None:
+        """It holds nothing between its operations."""
+
+
+@contextmanager
+def _turn(name: str) -> Iterator[None]:
+    """Only parallel drivers run beside other drivers. Locks see to that, so that it holds in a shrunk run too."""
+    with ExitStack() as stack:
+        if not name.startswith(ANYTIME):
+            with open(WORKSPACE / "containers" / "queue.lock", "w") as queue:  # Nobody overtakes a serial driver.
+                fcntl.flock(queue, fcntl.LOCK_EX)
+                drivers = stack.enter_context(open(WORKSPACE / "containers" / "drivers.lock", "w"))
+                fcntl.flock(drivers, fcntl.LOCK_SH if name.startswith(PARALLEL) else fcntl.LOCK_EX)
+        yield
+
+
+def _listens(site: Site, port: int) -> bool:
+    with suppress(OSError), site.connect(port):
+        return True
+    return False
+
+
+def _wait_for_setup() -> None:
+    """Tests that were written for Antithesis begin when a service has announced that all is set up."""
+    end = time.monotonic() + SETUP_TIME
+    while time.monotonic() < end:
+        files = WORKSPACE.glob(f"{folder_of('', WORKSPACE).name}*/*")
+        if any(SETUP.encode() in file.read_bytes() for file in files):
+            return
+        time.sleep(HEALTH_PAUSE)
+
+
+def _logged(name: str, ending: Ending) -> Ending:
+    """The output of workers is kept in adapter.log."""
+    for line in ending.output.strip().splitlines():
+        print(f"{name}: {line}")  # noqa: T201
+    return ending

@@ -1,0 +1,84 @@
+"""Lets the client of a bundled database ask the services of a compose file that are this database."""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from splitbrain.errors import UsageError
+from splitbrain.systems.database import Connection, Site
+from splitbrain.systems.external.catalogue import missing_driver
+from splitbrain.systems.external.cluster_client import ClusterClient
+from splitbrain.systems.running.clients import CLIENTS, client_named
+from splitbrain.systems.running.images import flags_of
+
+from .application import Application
+from .container import Container
+from .service import Service
+
+PREFIX: Final = "splitbrain"
+"""It begins the names of the workload's data, which so stays apart from the application's."""
+
+
+@dataclass
+class WithBundledClient(Application):
+    """An application whose clients are those of a bundled database. They ask the groups that have `clients`."""
+
+    client: str = ""
+
+    def set_up(self, site: Site) -> None:
+        super().set_up(site)
+        client_named(self.client).set_up(self._for_client(site))
+
+    def connect(self, site: Site) -> Connection:
+        return client_named(self.client).connect(self._for_client(site))
+
+    def translated(self, error: Exception) -> Exception:
+        return client_named(self.client).database.translated(error)
+
+    def _for_client(self, site: Site) -> Site:
+        client, asked = client_named(self.client), [each for each in site.servers() if self.groups[each.group].clients]
+        parts = {each.name: self._part(each) for each in asked}
+        ports = {
+            name: client.port if client.port in each.ports else next(iter(each.ports), client.port)
+            for name, each in parts.items()
+        }
+        addresses = {each.name: each.address for each in asked}
+        settings = _login(client, parts[site.name].container)
+        return replace(site, addresses=addresses, ports=ports, prefix=PREFIX, settings=settings)
+
+
+def client_for(workload: str, services: Mapping[str, Service], choice: str) -> tuple[str, Sequence[str]]:
+    """The name of the client that serves the workload, and its services. `choice` names one of several databases."""
+    found: dict[str, list[str]] = {}
+    for name, service in services.items():
+        image = re.split("[:@]", service.image.partition("@")[0].rpartition("/")[2])[0]
+        clients = (
+            each for each in CLIENTS if not missing_driver(each) and re.fullmatch(client_named(each).images, image)
+        )
+        if image and (client := next(clients, None)) and workload in client_named(client).system.workloads:
+            found.setdefault(client, []).append(name)
+    if choice in services:
+        found = {client: [choice] for client, names in found.items() if choice in names}
+    elif choice:
+        found = {client: names for client, names in found.items() if client == choice}
+    if not found:
+        raise UsageError(f"no service{choice and f' named {choice}'} is a database that serves the workload {workload}")
+    client, names = next(iter(found.items()))
+    is_ambiguous = len(found) > 1 or (len(names) > 1 and not choice)
+    if is_ambiguous:
+        raise UsageError(
+            f"several services serve the workload {workload}: add one to the file's name, as in "
+            f"compose.yaml#{names[0]}, or add #{client} for all servers of a cluster"
+        )
+    return client, names
+
+
+def _login(client: ClusterClient, container: Container) -> dict[str, str]:
+    """The user, the password and the database that the flags and the variables of the server name."""
+    given = {**container.environment, **flags_of(container.command)}
+    found = {
+        setting: [given[each] for each in names.split() if each in given]
+        for setting, names in client.image_logins.items()
+    }
+    return {setting: values[0] for setting, values in found.items() if values}

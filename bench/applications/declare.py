@@ -1,0 +1,207 @@
+"""Declares a compose file and its test programs as a system of the world of databases."""
+
+import hashlib
+import re
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
+
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND, seconds_of
+from splitbrain.systems.database import SERVER, Group
+from splitbrain.systems.external.declare import external, server_name
+from splitbrain.systems.running.clients import client_named
+from splitbrain.systems.system import System, Tolerance
+
+from ..definition.catalogue import INCLUDED, TESTS
+from ..worlds.databases.backend import CLIENTS
+from .application import Application, Part
+from .bundled_client import WithBundledClient, client_for
+from .compose_file import Project, at_key, read
+from .container import Container, container_of
+from .image import Image
+from .image_store import stored
+from .mounts import disks_of
+from .service import Service
+from .stand_ins import program_of, stand_in
+from .templates import ON_THIS_MACHINE, SINGLETON, UNDER_FAULTS, Template, named, templates_of
+from .workload import workload_of
+
+DEFAULTS: Final = {"rate": 2, "clients": 3, "timeout": 10 * SECOND}
+"""Each operation starts a program, so a run has few of them."""
+SINGLETON_TIMEOUT: Final = 600 * SECOND
+"""A singleton driver is a whole test."""
+TEMPLATE: Final = "template"
+"""The option that chooses among several templates."""
+
+
+@dataclass(frozen=True)
+class _Found:
+    """A project, with the image and the container of each service, and its templates."""
+
+    project: Project
+    images: Mapping[str, Image]
+    containers: Mapping[str, Container]
+    templates: Mapping[str, Template]
+
+
+def system_of(name: str, options: Mapping[str, str], workload: str | None) -> System:
+    """The system in a compose file, for a test with these options and this workload. Raises UsageError."""
+    path, _, choice = name.partition("#")
+    with at_key(path):
+        found = _find(Path(path), options)
+        if workload in (None, TESTS) or ":" in workload:
+            return _with_tests(found, options.get(TEMPLATE, ""))
+        return _with_bundled_client(found, workload, choice)
+
+
+def hashes_of(name: str, options: Mapping[str, str]) -> dict[str, str]:
+    """A short hash of each thing besides the compose file on which a run depends, by its name."""
+    found = _find(Path(name.partition("#")[0]), options)
+    programs = {name: each.file for template in found.templates.values() for name, each in template.items()}
+    hashes = {name: _hash(file.read_bytes()) for name, file in programs.items()}
+    for name, service in found.project.services.items():
+        hashes[f"the image of {name}"] = found.images[name].digest or "none"
+        settings = service.command, service.entrypoint, sorted(service.environment.items())
+        hashes[f"the command or environment of {name}"] = _hash(repr(settings).encode())
+    return hashes
+
+
+def _hash(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()[:16]
+
+
+def _find(path: Path, options: Mapping[str, str]) -> _Found:
+    project = read(path, options)
+    images, containers = {}, {}
+    for name, service in project.services.items():
+        with at_key(f"services.{name}"):
+            images[name] = _image_of(service, project)
+            containers[name] = container_of(service, images[name])
+            if not containers[name].command:
+                raise UsageError("neither it nor its image has a command: add `command`")
+    folder = project.folder / (project.settings.tests or "tests")
+    if project.settings.tests and not folder.is_dir():
+        raise UsageError(f"x-splitbrain.tests: {project.settings.tests} is no folder")
+    templates = templates_of(folder, containers)
+    here = Image(origin="", working_dir=str(project.folder), folders={str(project.folder): str(project.folder)})
+    containers[ON_THIS_MACHINE] = container_of(Service(ON_THIS_MACHINE, environment=project.environment), here)
+    return _Found(project, images, containers, templates)
+
+
+def _image_of(service: Service, project: Project) -> Image:
+    given = project.settings.images
+    archives = [project.folder / each for each in ([given] if isinstance(given, str) else given)]
+    names = [service.image] if service.image else [f"{project.name}{sign}{service.name}".lower() for sign in "-_"]
+    return next(filter(None, (stored(name, archives) for name in names)), None) or stand_in(service)
+
+
+def _with_tests(found: _Found, chosen: str) -> System:
+    templates = {name: each for name, each in found.templates.items() if named(each, *UNDER_FAULTS)}
+    if not templates:
+        raise UsageError(
+            "no test program drives the services: add an executable file such as tests/parallel_driver_order "
+            "(`splitbrain new --kind compose` writes an example), or test a database with --workload"
+        )
+    template = templates.get(chosen) or next(iter(templates.values()))
+    options = {**_options_of(found), **({TEMPLATE: tuple(templates)} if len(templates) > 1 else {})}
+    has_singleton = any(named(each, SINGLETON) for each in templates.values())
+    defaults = {**DEFAULTS, "timeout": SINGLETON_TIMEOUT} if has_singleton else DEFAULTS
+    application = _application(found, template)
+    return _system(found, application, workloads=(workload_of(template),), options=options, defaults=defaults)
+
+
+def _with_bundled_client(found: _Found, workload: str, choice: str) -> System:
+    served = next((name for name, included in INCLUDED.items() if workload in included), workload)
+    client, asked = client_for(served, found.project.services, choice)
+    plain, bundled = _application(found, {}), client_named(client)
+    servers = {plain.parts[name].group for name in asked}
+    groups = {name: replace(each, clients=name in servers) for name, each in plain.groups.items()}
+    application = WithBundledClient(**vars(replace(plain, groups=groups)), client=client)
+    options = {**_options_of(found), **{name: bundled.system.options[name] for name in bundled.options}}
+    system = _system(
+        found, application, workloads=bundled.system.workloads, options=options, defaults=bundled.system.defaults
+    )
+    return replace(system, isolation=bundled.system.isolation)
+
+
+def _options_of(found: _Found) -> dict[str, tuple[str, ...]]:
+    return {name: tuple(values) for name, values in found.project.settings.options.items() if values}
+
+
+def _system(found: _Found, application: Application, **rest: Any) -> System:
+    return external(
+        found.project.name,
+        "the services of a compose file",
+        application,
+        note="; ".join(_limits(found)),
+        liveness=f"{application.within}s",
+        failover=0,
+        **rest,
+    )
+
+
+def _application(found: _Found, template: Template) -> Application:
+    services = found.project.services
+    needs = [(name, need.condition) for each in services.values() for name, need in each.needs.items()]
+    parts = {ON_THIS_MACHINE: Part(found.containers[ON_THIS_MACHINE], ["tests+"])}
+    groups: dict[str, Group] = {}
+    jobs: dict[str, list[str]] = {"": []}
+    turn: list[str] = []  # the services that start together
+    for name, service in services.items():
+        container, image, numbers = found.containers[name], found.images[name], range(1, service.replicas + 1)
+        if service.runs_once or (name, "service_completed_successfully") in needs:
+            parts[name] = Part(container, [f"{name}+{each}" for each in numbers], is_repeated=service.restart != "no")
+            jobs[""].append(name)
+            continue
+        # An image may name ports that this service does not open, as that of a worker does.
+        is_server = image.server or (name in dict(needs) and service.build is None)
+        group = _group_name(name, services)
+        ports = service.ports or (image.ports if is_server else ())
+        parts[name] = Part(container, [server_name(group, each) for each in numbers], ports, group)
+        jobs[group], jobs[""] = jobs[""], []
+        waits = bool(jobs[group]) or any(each in service.needs for each in turn)
+        turn = [name] if waits else [*turn, name]
+        groups[group] = _group(service, waits)
+    if not groups:
+        raise UsageError("services: all of them run only once, so faults have nothing to hit")
+    servers = {server: part.container.mounts for part in parts.values() if part.group for server in part.names}
+    with at_key("x-splitbrain"):
+        within = seconds_of("within", found.project.settings.within)
+    programs = {each.server: program_of(each.server) for each in found.images.values() if each.server}
+    return Application(parts, jobs, disks_of(servers), template, within, groups, programs)
+
+
+def _group_name(service: str, services: Collection[str]) -> str:
+    """The name of the service, unless no group can have that."""
+    if not re.fullmatch(r"[\w.-]+", service, re.ASCII):
+        raise UsageError(f"services: {service!r} is no name of a service: use letters, digits and dashes")
+    name = service if re.match(r"[A-Za-z].", service) and service not in (SERVER, CLIENTS) else f"the-{service}"
+    if name != service and name in services:
+        raise UsageError(f"services: {service} is called {name} in the simulator: rename one of the two")
+    return name
+
+
+def _group(service: Service, waits: bool) -> Group:
+    kill, pause, power = (service.replicas * (fault in service.faults) for fault in ("kill", "pause", "power"))
+    tolerance = Tolerance(kill=kill, pause=pause, cut="partition" in service.faults, power=power)
+    return Group(
+        service.replicas, tolerance=tolerance, clients=False, restart=service.restart, hosts=service.hosts, waits=waits
+    )
+
+
+def _limits(found: _Found) -> Iterator[str]:
+    """How the run differs from `docker compose up`."""
+    services = found.project.services
+    by_origin: dict[str, list[str]] = {}
+    for name, image in found.images.items():
+        by_origin.setdefault(image.origin, []).append(name)
+    yield from (f"{', '.join(names)} run{'s' * (len(names) == 1)} {origin}" for origin, names in by_origin.items())
+    yield from (
+        f"not applied to {name}: {', '.join(each.not_applied)}" for name, each in services.items() if each.not_applied
+    )
+    if len({frozenset(each.networks) for each in services.values()}) > 1:
+        yield "not applied: networks, so all services reach each other"
+    for file in sorted(found.project.folder.glob("*compose.override.y*ml")):
+        yield f"{file.name} is not read"

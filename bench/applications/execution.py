@@ -1,0 +1,93 @@
+"""Runs a program in a container to its end, from a worker, and hands its assertions on to the bench."""
+
+import json
+import os
+import select
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from ..worlds.assertions.files import VARIABLE
+from ..worlds.assertions.lines import ASSERTION
+from ..worlds.tracer.simulation import WORKSPACE
+
+OUTPUT_FOLDER: Final = "ANTITHESIS_OUTPUT_DIR"
+"""Programs without an SDK write their assertions to the file sdk.jsonl in this folder."""
+VIOLATION: Final = "VIOLATION"
+LONGEST: Final = 1 << 16
+"""Bytes that are kept of the end of an output."""
+
+
+@dataclass(frozen=True)
+class Ending:
+    """The exit code of a program, which is None if its time ran out, and the end of its output."""
+
+    code: int | None
+    output: str
+
+    @property
+    def sentence(self) -> str:
+        """How it ended, with its last lines."""
+        how = "it took too long" if self.code is None else f"exit code {self.code}"
+        return ": ".join(filter(None, (how, " | ".join(self.output.strip().splitlines()[-3:])[-300:])))
+
+
+def execute(name: str, words: Sequence[str], variables: Mapping[str, str], seconds: float) -> Ending:
+    """Run a program for at most so long. Each line of its output that begins with VIOLATION is a broken assertion."""
+    folder = WORKSPACE / "containers" / f"output.{os.getpid()}"
+    folder.mkdir(exist_ok=True)
+    files = {VARIABLE: str(folder / "local.jsonl"), OUTPUT_FOLDER: str(folder)}
+    code, output = _run(words, {**variables, **files}, seconds)
+    lines = [line for file in sorted(folder.glob("*")) for line in _whole_lines(file)]
+    shutil.rmtree(folder)
+    for line in output.splitlines():
+        if line.startswith(VIOLATION):
+            details = line.removeprefix(VIOLATION).strip(": ")
+            broken = {"assert_type": "always", "message": name, "condition": False, "details": details}
+            lines.append(json.dumps({ASSERTION: broken}).encode() + b"\n")
+    if lines:
+        with open(os.environ[VARIABLE], "ab", buffering=0) as file:
+            file.write(b"".join(lines))
+    return Ending(code, output[-LONGEST:])
+
+
+def _run(words: Sequence[str], variables: Mapping[str, str], seconds: float) -> tuple[int | None, str]:
+    """Children that the program leaves behind may go on, unless its time runs out."""
+    process = subprocess.Popen(
+        words,
+        env=variables,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        process_group=0,
+    )
+    assert process.stdout is not None
+    pipe, ended = process.stdout.fileno(), os.pidfd_open(process.pid)
+    output, end, watched = bytearray(), time.monotonic() + seconds, [pipe, ended]
+    with process:
+        while pipe in (ready := select.select(watched, [], [], max(0.0, end - time.monotonic()))[0]):
+            output += (data := os.read(pipe, LONGEST))
+            if not data:
+                watched.remove(pipe)
+            if time.monotonic() > end:
+                break
+        os.close(ended)
+        if ended not in ready:
+            with suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+    return process.returncode if ended in ready else None, output.decode(errors="replace")
+
+
+def _whole_lines(file: Path) -> list[bytes]:
+    """A kill may have cut the last line. One that only lacks its newline counts."""
+    *lines, last = file.read_bytes().split(b"\n")
+    with suppress(ValueError):
+        json.loads(last)
+        lines.append(last)
+    return [line + b"\n" for line in lines]

@@ -1,0 +1,164 @@
+"""The keys of a service in a compose file: the forms of those that are simulated, and the fate of all others."""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Final, Literal, TypeAlias, TypeVar
+
+import msgspec
+from msgspec import Struct, field
+
+from splitbrain.errors import UsageError
+
+T = TypeVar("T")
+Variables: TypeAlias = dict[str, str | None] | list[str]
+Words: TypeAlias = str | list[str] | None
+Fault: TypeAlias = Literal["kill", "pause", "partition", "power"]
+
+WITHOUT_EFFECT: Final = re.compile(
+    r"x-.*|annotations|attach|develop|init|label_file|labels|logging|profiles|pull_policy|stop_(grace_period|signal)"
+    r"|deploy\.(labels|placement|rollback_config|update_config)"
+)
+"""These change nothing that a run can see. No service is ever asked to stop."""
+NOT_APPLIED: Final = re.compile(
+    r"blkio_config|cap_(add|drop)|cgroup_parent|cpu(s|set|_\w+)|dns(_opt|_search)?|domainname|group_add|mac_address"
+    r"|mem(swap)?_\w+|oom_\w+|pids_limit|privileged|read_only|security_opt|shm_size|stdin_open|sysctls|tty|ulimits"
+    r"|deploy\.(endpoint_mode|mode|resources)"
+)
+"""Most services work without these limits and rights. The output names them."""
+ONLY_BY_COMPOSE: Final = "is only read by Docker Compose: install it, or write the content into this file"
+REFUSED: Final = {
+    "extends": ONLY_BY_COMPOSE,
+    "volumes_from": "is not simulated: give both services the same named volume",
+    **dict.fromkeys(("network_mode", "pid", "ipc", "uts"), "is not simulated, because each service is a machine"),
+    **dict.fromkeys(("extra_hosts", "external_links"), "names hosts outside the run, which cannot be reached"),
+    **dict.fromkeys(("devices", "gpus", "runtime"), "is not simulated, because services get no real devices"),
+}
+
+
+class Build(Struct, frozen=True):
+    context: str = "."
+    dockerfile: str = "Dockerfile"
+    dockerfile_inline: str = ""
+    target: str = ""
+
+
+class Need(Struct, frozen=True):
+    condition: Literal["service_started", "service_healthy", "service_completed_successfully"] = "service_started"
+    required: bool = True
+
+
+class EnvFile(Struct, frozen=True, forbid_unknown_fields=True):
+    path: str
+    required: bool = True
+
+
+class Health(Struct, frozen=True):
+    test: Words = None
+    disable: bool = False
+
+
+class Policy(Struct, frozen=True):
+    condition: Literal["none", "on-failure", "any"] = "any"
+    max_attempts: int = 0
+
+
+class Deploy(Struct, frozen=True):
+    replicas: int | None = None
+    restart_policy: Policy | None = None
+
+
+class Subpath(Struct, frozen=True):
+    subpath: str = ""
+
+
+class Mounted(Struct, frozen=True):
+    target: str
+    type: Literal["volume", "bind", "tmpfs"] = "volume"
+    source: str = ""
+    volume: Subpath = Subpath()
+
+
+class Port(Struct, frozen=True):
+    target: str
+    protocol: str = "tcp"
+
+
+class Network(Struct, frozen=True):
+    aliases: list[str] = []
+    ipv4_address: str = ""
+    ipv6_address: str = ""
+
+
+class Granted(Struct, frozen=True):
+    """A secret or a config, as a service names it."""
+
+    source: str
+    target: str = ""
+
+
+class Secret(Struct, frozen=True):
+    """A secret or a config, as the top of the file defines it."""
+
+    file: str = ""
+    environment: str = ""
+    content: str | None = None
+
+
+class Extension(Struct, frozen=True, forbid_unknown_fields=True):
+    faults: list[Fault] = field(default_factory=lambda: ["kill", "pause", "partition", "power"])
+    once: bool = False
+
+
+class Keys(Struct, frozen=True):
+    """The simulated keys of a service."""
+
+    image: str = ""
+    build: str | Build | None = None
+    platform: str = ""
+    command: Words = None
+    entrypoint: Words = None
+    working_dir: str = ""
+    user: str = ""
+    environment: Variables = []
+    env_file: str | list[str | EnvFile] = []
+    depends_on: list[str] | dict[str, Need] = []
+    links: list[str] = []
+    healthcheck: Health = Health()
+    restart: str = "no"
+    deploy: Deploy = Deploy()
+    scale: int = 1
+    volumes: list[str | Mounted] = []
+    tmpfs: str | list[str] = []
+    secrets: list[str | Granted] = []
+    configs: list[str | Granted] = []
+    ports: list[str | Port] = []
+    expose: list[str] = []
+    container_name: str = ""
+    hostname: str = ""
+    networks: list[str] | dict[str, Network | None] = []
+    extension: Extension = field(default_factory=Extension, name="x-splitbrain")
+
+
+def converted(data: Any, form: type[T]) -> T:
+    """The data in this form. Raises UsageError with the key that does not fit."""
+    try:
+        return msgspec.convert(data, form, strict=False)
+    except msgspec.ValidationError as error:
+        problem, _, place = str(error).partition(" - at `$")
+        raise UsageError(f"{place.strip('.`')}: {problem}" if place else problem) from None
+
+
+def keys_of(written: Mapping[str, Any]) -> tuple[Keys, list[str]]:
+    """The simulated keys, and the names of those that are not applied. Raises UsageError for any other key."""
+    keys = converted({key: value for key, value in written.items() if value is not None}, Keys)
+    others = [key for key in _other_keys(written) if not WITHOUT_EFFECT.fullmatch(key)]
+    for key in others:
+        if not NOT_APPLIED.fullmatch(key):
+            reason = REFUSED.get(key, "is no key that the simulator knows: check its spelling, or remove it")
+            raise UsageError(f"{key} {reason}" if ":" in reason else f"{key} {reason}: remove it for this test")
+    return keys, others
+
+
+def _other_keys(written: Mapping[str, Any]) -> Iterator[str]:
+    yield from (str(key) for key in written if key not in Keys.__struct_encode_fields__)
+    yield from (f"deploy.{key}" for key in written.get("deploy") or () if key not in Deploy.__struct_fields__)

@@ -1,0 +1,213 @@
+"""A service of a compose file, in one form, however the file writes it."""
+
+import os
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final, Literal
+
+from msgspec.structs import replace
+
+from splitbrain.errors import UsageError
+
+from .keys import Build, EnvFile, Granted, Keys, Mounted, Need, Port, Secret, Variables, Words, converted, keys_of
+from .variables import defined_in
+
+Restart = Literal["no", "always", "on-failure"]
+RESTARTS: Final[Mapping[str, Restart]] = {
+    "no": "no",
+    "none": "no",
+    "false": "no",
+    "on-failure": "on-failure",
+    "always": "always",
+    "unless-stopped": "always",
+    "any": "always",
+}
+KEPT_FOLDERS: Final = re.compile(r"/|/dev|/(proc|sys)(/.*)?")
+"""The simulator needs its own files there."""
+
+
+@dataclass(frozen=True)
+class Volume:
+    """Files at `target`. `source` is the name of a volume ("" if it has none), a bound path, or the text of a file."""
+
+    kind: Literal["volume", "bind", "tmpfs", "text"]
+    source: str
+    target: str
+
+
+@dataclass(frozen=True)
+class Service:
+    """`command`, `entrypoint` and `health` are None where the image decides. `hosts` are the names that lead to it."""
+
+    name: str
+    image: str = ""
+    build: Build | None = None
+    command: tuple[str, ...] | None = None
+    entrypoint: tuple[str, ...] | None = None
+    health: tuple[str, ...] | None = None
+    working_dir: str = ""
+    user: str = ""
+    environment: Mapping[str, str] = field(default_factory=dict)
+    needs: Mapping[str, Need] = field(default_factory=dict)
+    restart: Restart = "no"
+    replicas: int = 1
+    volumes: tuple[Volume, ...] = ()
+    ports: tuple[int, ...] = ()
+    hosts: tuple[str, ...] = ()
+    networks: tuple[str, ...] = ()
+    faults: tuple[str, ...] = ()
+    runs_once: bool = False
+    not_applied: tuple[str, ...] = ()
+    """The keys that it has, and that the simulator does not apply."""
+
+
+def service_of(
+    name: str, written: Mapping[str, Any], top: Mapping[str, Any], folder: Path, variables: Mapping[str, str]
+) -> Service:
+    """The service with these keys, in a file in `folder` with the keys `top`. Raises UsageError, with the key."""
+    keys, not_applied = keys_of(written)
+    if not keys.image and keys.build is None:
+        raise UsageError("it has neither `image` nor `build`: give one")
+    if keys.platform and not re.match(r"linux(/(amd64|x86_64)|$)", keys.platform):
+        raise UsageError(f"platform {keys.platform} is not simulated: use linux/amd64")
+    policy = keys.deploy.restart_policy
+    restart, _, attempts = (policy.condition if policy else keys.restart).partition(":")
+    if restart not in RESTARTS:
+        raise UsageError(f"restart is no, always, on-failure or unless-stopped, not {restart!r}")
+    if attempts or (policy and policy.max_attempts):
+        not_applied.append("the limit of restarts")
+    replicas = keys.scale if keys.deploy.replicas is None else keys.deploy.replicas
+    if replicas < 0:
+        raise UsageError(f"replicas is {replicas}: give 0 or more")
+    build = Build(keys.build) if isinstance(keys.build, str) else keys.build
+    needs = keys.depends_on if isinstance(keys.depends_on, dict) else dict.fromkeys(keys.depends_on, Need())
+    return Service(
+        name=name,
+        image=keys.image,
+        build=build and replace(build, context=_path(build.context, folder)),
+        command=_words("command", keys.command),
+        entrypoint=_words("entrypoint", keys.entrypoint),
+        health=() if keys.healthcheck.disable else health_command(keys.healthcheck.test),
+        working_dir=keys.working_dir,
+        user=keys.user,
+        environment=_from_files(keys, folder, variables) | environment_of(keys.environment, variables),
+        needs={link.partition(":")[0]: Need() for link in keys.links} | needs,
+        restart=RESTARTS[restart],
+        replicas=replicas,
+        volumes=(*_volumes(keys, folder), *_secrets(keys, top, folder, variables)),
+        ports=tuple(dict.fromkeys(port for each in (*keys.ports, *keys.expose) for port in tcp_ports(each))),
+        hosts=tuple(dict.fromkeys(filter(None, _hosts(name, keys, top)))),
+        networks=tuple(keys.networks) or ("default",),
+        faults=tuple(keys.extension.faults),
+        runs_once=keys.extension.once,
+        not_applied=tuple(not_applied),
+    )
+
+
+def environment_of(written: Variables, variables: Mapping[str, str]) -> dict[str, str]:
+    """The variables of a key `environment`. One without a value gets it from `variables`, or is left out."""
+    if isinstance(written, list):
+        written = {name: value if sign else None for name, sign, value in (each.partition("=") for each in written)}
+    found = {name: variables.get(name) if value is None else value for name, value in written.items()}
+    return {name: value for name, value in found.items() if value is not None}
+
+
+def health_command(test: Words) -> tuple[str, ...] | None:
+    """The command of a health check, as a compose file or an image gives it; () if it is switched off."""
+    match test:
+        case None | []:
+            return None
+        case str(line) | ["CMD-SHELL", line, *_]:
+            return ("/bin/sh", "-c", line)
+        case ["CMD", *words]:
+            return tuple(words)
+        case ["NONE", *_]:
+            return ()
+    raise UsageError(f"healthcheck.test begins with CMD, CMD-SHELL or NONE, not with {test[0]!r}")
+
+
+def tcp_ports(written: str | Port) -> list[int]:
+    """The port in the container of an entry such as `8080:80/tcp`, or the first of a range; none for UDP."""
+    text = f"{written.target}/{written.protocol}" if isinstance(written, Port) else written
+    found = re.fullmatch(r"(?:.*:)?(\d+)(?:-\d+)?(?:/(\w+))?", text)
+    if found is None:
+        raise UsageError(f"ports: {text!r} is no port: write 8000, or 8080:8000")
+    return [int(found[1])] if found[2] in (None, "tcp") else []
+
+
+def _words(key: str, written: Words) -> tuple[str, ...] | None:
+    try:
+        return None if written is None else tuple(shlex.split(written) if isinstance(written, str) else written)
+    except ValueError as error:
+        raise UsageError(f"{key}: {str(error).lower()}: check its quotes") from None
+
+
+def _path(written: str, folder: Path) -> str:
+    return os.path.normpath(folder / os.path.expanduser(written))
+
+
+def _from_files(keys: Keys, folder: Path, variables: Mapping[str, str]) -> dict[str, str]:
+    defined: dict[str, str] = {}
+    for each in [keys.env_file] if isinstance(keys.env_file, str) else keys.env_file:
+        file = EnvFile(each) if isinstance(each, str) else each
+        path = Path(_path(file.path, folder))
+        if path.exists():
+            defined |= defined_in(path, {**defined, **variables})
+        elif file.required:
+            raise UsageError(f"env_file: {file.path} does not exist: create it")
+    return defined
+
+
+def _volumes(keys: Keys, folder: Path) -> Iterator[Volume]:
+    for each in keys.volumes:
+        mounted = _mounted(each) if isinstance(each, str) else each
+        source = _path(mounted.source, folder) if mounted.type == "bind" else mounted.source
+        target = posixpath.normpath(f"/{mounted.target.lstrip('/')}")
+        if mounted.volume.subpath:
+            raise UsageError("volumes: subpath is not simulated: mount the whole volume")
+        if KEPT_FOLDERS.fullmatch(target):
+            raise UsageError(f"volumes: nothing can be mounted at {target} in the simulator: remove it for this test")
+        is_special = os.path.exists(source) and not os.path.isfile(source) and not os.path.isdir(source)
+        if mounted.type == "bind" and (is_special or source.endswith(".sock")):
+            raise UsageError(
+                f"volumes: {source} leads outside the run, which cannot be reached: remove it for this test"
+            )
+        yield Volume(mounted.type, source, target)
+    for each in [keys.tmpfs] if isinstance(keys.tmpfs, str) else keys.tmpfs:
+        yield Volume("tmpfs", "", posixpath.normpath(each.partition(":")[0]))
+
+
+def _mounted(text: str) -> Mounted:
+    source, _, rest = text.partition(":")
+    if not rest.startswith("/") and source.startswith("/"):  # a target alone, perhaps with a mode
+        return Mounted(source)
+    return Mounted(rest.partition(":")[0] or source, "bind" if source[:1] in "./~" else "volume", source)
+
+
+def _secrets(keys: Keys, top: Mapping[str, Any], folder: Path, variables: Mapping[str, str]) -> Iterator[Volume]:
+    for key, granted, home in (("secrets", keys.secrets, "/run/secrets"), ("configs", keys.configs, "/")):
+        defined = converted(top.get(key) or {}, dict[str, Secret | None]) if granted else {}
+        for each in (Granted(each) if isinstance(each, str) else each for each in granted):
+            secret, target = defined.get(each.source) or Secret(), posixpath.join(home, each.target or each.source)
+            text = variables.get(secret.environment) if secret.environment else secret.content
+            if secret.file and os.path.exists(_path(secret.file, folder)):
+                yield Volume("bind", _path(secret.file, folder), target)
+            elif text is not None:
+                yield Volume("text", text, target)
+            else:
+                raise UsageError(f"{key}: {each.source} has no content here: give it a `file` that exists")
+
+
+def _hosts(name: str, keys: Keys, top: Mapping[str, Any]) -> Iterator[str]:
+    yield from (name, keys.container_name, keys.hostname)
+    for network in filter(None, keys.networks.values() if isinstance(keys.networks, dict) else ()):
+        if network.ipv4_address or network.ipv6_address:
+            raise UsageError("networks: fixed addresses are not simulated: remove them, and use the services' names")
+        yield from network.aliases
+    for other in top["services"].values():
+        links = converted(other.get("links") or [], list[str])
+        yield from (link.partition(":")[2] for link in links if link.partition(":")[0] == name)

@@ -1,0 +1,91 @@
+"""Finds the test programs of an application. A template is a folder of them, with the prefixes of Antithesis."""
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from splitbrain.errors import UsageError
+
+from .container import Container
+from .layers import inside
+
+FIRST, EVENTUALLY, FINALLY = "first_", "eventually_", "finally_"
+PARALLEL, SERIAL, SINGLETON, ANYTIME = "parallel_driver_", "serial_driver_", "singleton_driver_", "anytime_"
+UNDER_FAULTS: Final = (PARALLEL, SERIAL, SINGLETON, ANYTIME)
+PREFIXES: Final = (FIRST, *UNDER_FAULTS, EVENTUALLY, FINALLY)
+IN_CONTAINERS: Final = "/opt/antithesis/test/v1"
+"""The folder of the templates in the container of a service."""
+ON_THIS_MACHINE: Final = ""
+"""In place of a service: the container of the tests that lie beside the compose file."""
+
+
+@dataclass(frozen=True)
+class TestProgram:
+    """A program at `path` in the container of a `service`. `file` is its place on this machine."""
+
+    service: str
+    path: str
+    file: Path
+
+
+Template = Mapping[str, TestProgram]
+"""Test programs by their names, in the order of these."""
+
+
+def templates_of(folder: Path, containers: Mapping[str, Container]) -> dict[str, Template]:
+    """The templates in a folder of the project and in the services, by their names.
+
+    The folder may be a template itself. Raises UsageError for a test program that cannot be run.
+    """
+    found: dict[str, dict[str, TestProgram]] = {}
+    for template, program in (
+        *_in_folder(folder),
+        *(each for name in containers for each in _in_service(name, containers)),
+    ):
+        name = PurePosixPath(program.path).name
+        if not os.access(program.file, os.X_OK):
+            raise UsageError(f"the test {program.path} cannot be run: make it executable with `chmod +x`")
+        programs = found.setdefault(template, {})
+        programs[f"{name} in {program.service}" if name in programs else name] = program
+    return {name: dict(sorted(programs.items())) for name, programs in sorted(found.items())}
+
+
+def named(template: Template, *prefixes: str) -> list[str]:
+    """The names of the programs that have one of these prefixes."""
+    return [name for name in template if name.startswith(prefixes)]
+
+
+def _in_folder(folder: Path) -> Iterator[tuple[str, TestProgram]]:
+    for file in (*sorted(folder.glob("*")), *sorted(folder.glob("*/*"))):
+        if _is_test(file.parent.name, file.name, file):
+            yield file.parent.name, TestProgram(ON_THIS_MACHINE, str(file), file)
+
+
+def _in_service(service: str, containers: Mapping[str, Container]) -> Iterator[tuple[str, TestProgram]]:
+    container = containers[service]
+    for template in _names_in(container, IN_CONTAINERS):
+        for name in _names_in(container, f"{IN_CONTAINERS}/{template}"):
+            path = f"{IN_CONTAINERS}/{template}/{name}"
+            if (file := _place_of(container, path)) and _is_test(template, name, file):
+                yield template, TestProgram(service, path, file)
+
+
+def _is_test(template: str, name: str, file: Path) -> bool:
+    return name.startswith(PREFIXES) and not template.startswith(("helper_", "__pycache__")) and not file.is_dir()
+
+
+def _names_in(container: Container, folder: str) -> list[str]:
+    place = _place_of(container, folder)
+    targets = (PurePosixPath(each.target) for each in container.mounts)
+    mounted = {each.relative_to(folder).parts[0] for each in targets if PurePosixPath(folder) in each.parents}
+    return sorted({*mounted, *(os.listdir(place) if place and place.is_dir() else ())})
+
+
+def _place_of(container: Container, path: str) -> Path | None:
+    """The place on this machine of a file that the container gets from its image or from a bound folder."""
+    mount = [each for each in container.mounts if PurePosixPath(path).is_relative_to(each.target)][-1]
+    if mount.kind not in ("copy", "disk", "file") or not mount.source:
+        return None
+    return inside(Path(mount.source), PurePosixPath(path).relative_to(mount.target))

@@ -1,0 +1,80 @@
+"""The variables of a compose file, and the files that define them, in the dialect of Docker Compose."""
+
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from splitbrain.errors import UsageError
+
+_DOLLAR: Final = re.compile(r"\$(?:(?P<dollar>\$)|(?P<name>[A-Za-z_]\w*)|\{)")
+_BRACED: Final = re.compile(r"(?P<name>[A-Za-z_]\w*)(?:(?P<colon>:?)(?P<sign>[-+?])(?P<word>.*))?", re.DOTALL)
+_DEFINITION: Final = re.compile(
+    r"""^[ \t]*(?:export[ \t]+)?(?P<name>[\w.-]+)[ \t]*
+    (?:[=:][ \t]*(?:'(?P<literal>[^']*)'|"(?P<quoted>(?:\\.|[^"\\])*)"|(?P<plain>.*))|$)""",
+    re.MULTILINE | re.VERBOSE,
+)
+_ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "$": "$$", '"': '"', "\\": "\\"}
+
+
+def filled(data: Any, variables: Mapping[str, str]) -> Any:
+    """The data with `$NAME` and `${NAME:-default}` replaced in all its values. Raises UsageError for `${NAME:?}`."""
+    if isinstance(data, dict):
+        return {key: filled(value, variables) for key, value in data.items()}
+    if isinstance(data, list):
+        return [filled(value, variables) for value in data]
+    if not isinstance(data, str):
+        return data
+    done, rest = "", data
+    while found := _DOLLAR.search(rest):
+        done, rest = done + rest[: found.start()], rest[found.end() :]
+        if found["dollar"] or found["name"]:
+            done += found["dollar"] or variables.get(found["name"], "")
+        else:
+            inner, rest = _up_to_closing_brace(rest)
+            done += _value_of(inner, variables)
+    return done + rest
+
+
+def defined_in(path: Path, known: Mapping[str, str]) -> dict[str, str]:
+    """The variables of a file such as `.env`. Its values may use the `known` variables, and those of earlier lines."""
+    try:
+        text = path.read_text(encoding="utf-8-sig")
+    except (OSError, UnicodeError) as error:
+        raise UsageError(f"{path} cannot be read: {getattr(error, 'strerror', error)}") from None
+    defined: dict[str, str] = {}
+    for line in _DEFINITION.finditer(text):
+        name, usable = line["name"], {**defined, **known}
+        if line["literal"] is not None:
+            defined[name] = line["literal"]
+        elif line["quoted"] is not None:
+            defined[name] = filled(
+                re.sub(r"\\(.)", lambda each: _ESCAPES.get(each[1], each[0]), line["quoted"]), usable
+            )
+        elif line["plain"] is not None:
+            defined[name] = filled(line["plain"].partition(" #")[0].strip(), usable)
+        elif name in known:
+            defined[name] = known[name]
+    return defined
+
+
+def _up_to_closing_brace(text: str) -> tuple[str, str]:
+    depth = 1
+    for place, letter in enumerate(text):
+        depth += (letter == "{") - (letter == "}")
+        if not depth:
+            return text[:place], text[place + 1 :]
+    raise UsageError(f"${{{text} lacks its closing brace: add it, or write $$ for a dollar sign")
+
+
+def _value_of(inner: str, variables: Mapping[str, str]) -> str:
+    found = _BRACED.fullmatch(inner)
+    if found is None:
+        raise UsageError(f"${{{inner}}} is no variable: write $$ for a dollar sign")
+    name, sign = found["name"], found["sign"]
+    is_set = bool(variables.get(name)) if found["colon"] else name in variables
+    if sign == ("+" if is_set else "-"):
+        return str(filled(found["word"], variables))
+    if sign == "?" and not is_set:
+        raise UsageError(f"set the variable {name}, in the environment or in .env")
+    return variables.get(name, "")

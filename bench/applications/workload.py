@@ -1,0 +1,60 @@
+"""The workload whose operations are the test programs of an application."""
+
+import random
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import partial
+from itertools import count
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+
+from ..definition.catalogue import TESTS
+from ..definition.generators import Each, Generator, Repeat, Request, Reserve
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from .templates import ANYTIME, PARALLEL, SERIAL, SINGLETON, Template, named
+
+
+@dataclass(frozen=True)
+class Successes:
+    """A test program that never succeeded has tested nothing."""
+
+    name: str = TESTS
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        succeeded = Counter(each.f for each in history.operations if each.outcome == "ok")
+        if failed := next((each for each in reversed(history.operations) if not succeeded[each.f]), None):
+            return Verdict(
+                self.name, Validity.UNKNOWN, f"{failed.f} never succeeded: {failed.error or 'it did not end'}"
+            )
+        return Verdict(
+            self.name,
+            Validity.VALID,
+            ", ".join(f"{name} passed {times:,}×" for name, times in sorted(succeeded.items())),
+        )
+
+
+def workload_of(template: Template) -> Workload:
+    """A run has either one singleton driver, or parallel and serial drivers. `anytime_` programs run beside both."""
+    return Workload(TESTS, "the application's test programs", partial(_calls, template), (Successes(),))
+
+
+def _calls(template: Template, test: Test, draw: random.Random) -> Calls:
+    taken = (each.input for each in test.requests if isinstance(each.input, int))
+    numbers = count(1 + max(taken, default=0))
+    repeated, singletons = named(template, PARALLEL, SERIAL), named(template, SINGLETON)
+    anytime = named(template, ANYTIME)
+    singleton = draw.choice(singletons) if singletons and (not repeated or draw.random() < 0.5) else ""
+    others = anytime if singleton else [*repeated, *anytime]
+    requests: Generator = Repeat(lambda: _request(draw.choice(others), numbers))
+    if singleton:
+        once = Each([_request(singleton, numbers)])
+        requests = Reserve((1, once), rest=requests) if anytime else once
+    return Calls(requests, tuple(partial(_request, name, numbers) for name in others), warms_up=not singleton)
+
+
+def _request(name: str, numbers: Iterator[int]) -> Request:
+    return Request(name, input=next(numbers))

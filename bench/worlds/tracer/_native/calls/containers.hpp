@@ -1,0 +1,167 @@
+// Containers without root. A program enters one by calling chroot on a file that lists the container's mounts, as in
+// `unshare --map-root-user --root FILE`. From then on it may take any user's id, and give files to any user.
+//
+// The file has four texts for each mount, each ended by a zero: kind, name, source and target. The kinds are:
+//   bind, rbind  the source, without or with the mounts below it
+//   copy         a folder whose changes stay in memory; all mounts with the same name show the same changes
+//   folder       no mount, but a folder that must exist
+#pragma once
+#include <sstream>
+
+#include "../file_times.hpp"
+#include "../host.hpp"
+#include "../tracee.hpp"
+
+namespace tracer {
+
+inline std::vector<Mount> mounts_in(const std::string& path) {
+    std::istringstream texts(read_file(path));
+    auto take = [&](std::string& text) { return bool(std::getline(texts, text, '\0')); };
+    std::vector<Mount> mounts;
+    for (Mount each; take(each.kind) && take(each.name) && take(each.source) && take(each.target);)
+        mounts.push_back(each);
+    return mounts;
+}
+
+inline std::string new_own_folder() {
+    static int count = 0;
+    std::string folder = std::string(own_files) + "/" + std::to_string(++count);
+    check(mkdir(folder.c_str(), 0755), "a container has no folder");
+    return folder;
+}
+
+// The folder of an overlay on the source. The tracer must be in its own mount namespace.
+inline std::string copy_for(const Mount& wanted) {
+    static std::map<std::string, std::string> copies;
+    if (copies.count(wanted.name)) return copies[wanted.name];
+    Descriptor lower(check(open(wanted.source.c_str(), O_PATH | O_CLOEXEC), wanted.source + " cannot be opened"));
+    std::string upper = new_own_folder(), work = new_own_folder(), merged = new_own_folder();
+    if (struct stat folder; fstat(*lower, &folder) == 0) chmod(upper.c_str(), folder.st_mode | S_IRWXU);
+    std::string options = "userxattr,lowerdir=" + path_in(lower) + ",upperdir=" + upper + ",workdir=" + work;
+    check(mount("overlay", merged.c_str(), "overlay", 0, options.c_str()),
+          "no overlay can be mounted on " + wanted.source + " (it needs Linux 5.11, and no mounts below that folder)");
+    return copies[wanted.name] = merged;
+}
+
+// A mount that is in no namespace yet.
+inline Descriptor detached(const Mount& wanted) {
+    constexpr unsigned as_clone = 1, with_mounts_below = 0x8000;
+    if (wanted.kind == "folder") return {};
+    std::string source = wanted.kind == "copy" ? copy_for(wanted) : wanted.source;
+    unsigned flags = as_clone | O_CLOEXEC | (wanted.kind == "rbind" ? with_mounts_below : 0);
+    return Descriptor(check(syscall(SYS_open_tree, AT_FDCWD, source.c_str(), flags), source + " cannot be mounted"));
+}
+
+// Makes the target, and mounts the tree there if there is one.
+inline void attach(const Descriptor& tree, const std::string& target) {
+    constexpr unsigned from_descriptor = 0x4, follows_links = 0x10;
+    struct stat source;
+    bool is_file = tree && fstat(*tree, &source) == 0 && !S_ISDIR(source.st_mode);
+    for (size_t end = 0; (end = target.find('/', end + 1)) != std::string::npos;)
+        mkdir(target.substr(0, end).c_str(), 0755);
+    is_file ? mknod(target.c_str(), S_IFREG | 0644, 0) : mkdir(target.c_str(), 0755);
+    if (!tree) return;
+    check(syscall(SYS_move_mount, *tree, "", AT_FDCWD, target.c_str(), from_descriptor | follows_links),
+          "nothing can be mounted at " + target + " in a container");
+}
+
+// The first mount is the root. The others are attached from inside, so that no link of the image leads outside.
+inline void build(Container& container, std::vector<Mount> mounts, uint32_t host) {
+    enter_folders(no_host);
+    std::vector<Descriptor> trees;
+    for (const Mount& each : mounts) trees.push_back(detached(each));
+    container.root = new_own_folder();
+    enter_folders(host);
+    attach(trees[0], container.root);
+    check(chroot(container.root.c_str()), "a container cannot be entered");
+    entered = &container;
+    for (size_t place = 0; place < mounts.size(); place++) {
+        Mount& each = mounts[place];
+        if (place) attach(trees[place], each.target);
+        if (char target[PATH_MAX]; trees[place] && realpath(each.target.c_str(), target))
+            container.mounts.push_back({each.kind, each.name, each.source, target});
+    }
+    enter_folders(host);
+}
+
+inline void on_chroot(Thread& thread) {
+    static std::map<std::pair<uint32_t, std::string>, Container> containers;
+    Process& process = thread.process;
+    std::string path = load_text(thread, thread.argument(0), PATH_MAX);
+    bool may_enter = !process.container && path.rfind(workspace, 0) == 0;
+    std::vector<Mount> mounts = may_enter ? mounts_in(path) : std::vector<Mount>();
+    if (mounts.empty()) return;
+    uint32_t host = owner_of_folders(process.host);
+    auto [found, is_new] = containers.try_emplace({host, path});
+    Container& container = found->second;
+    if (is_new) build(container, mounts, host);
+    std::strcpy(page->path, container.root.c_str());
+    if (execute(thread, SYS_chroot, {{0, shared_address(page->path)}}) == 0) process.container = &container;
+}
+
+// Docker gives a container pipes for its output. Here that is a file, which `echo > /dev/stderr` must not empty.
+inline bool opens_output_of_container(Thread& thread) {
+    static const std::set<std::string> names = {"/dev/stdout", "/dev/stderr", "/proc/self/fd/1", "/proc/self/fd/2",
+                                                "/dev/fd/1",   "/dev/fd/2"};
+    int place = thread.call() == SYS_openat;
+    Word flags = thread.argument(place + 1);
+    if (!thread.process.container || thread.call() == SYS_creat || (flags & O_ACCMODE) == O_RDONLY) return false;
+    if (!names.count(load_text(thread, thread.argument(place)))) return false;
+    execute(thread, thread.call(), {{place + 1, (flags & ~Word{O_TRUNC}) | O_APPEND}});
+    return true;
+}
+
+// The calls on users and groups are answered as fakeroot answers them: the kernel knows only the caller.
+
+inline bool is_about_users(Word call) {
+    static const std::set<Word> all = {SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_getuid, SYS_geteuid, SYS_getresuid};
+    return all.count(call);
+}
+
+inline Ids& ids_in_call(Thread& thread) {
+    return is_about_users(thread.call()) ? thread.process.user : thread.process.group;
+}
+
+inline void take_argument(const Thread& thread, int place, uint32_t& id) {
+    if (int(thread.argument(place)) != -1) id = thread.argument(place);
+}
+
+// setuid, setreuid, setresuid, and the same for groups.
+inline void pretend_change_of_id(Thread& thread) {
+    Ids& ids = ids_in_call(thread);
+    take_argument(thread, 0, ids.real);
+    take_argument(thread, thread.call() == SYS_setuid || thread.call() == SYS_setgid ? 0 : 1, ids.effective);
+    answer(thread, 0);
+}
+
+inline void pretend_id(Thread& thread) {
+    Word call = thread.call();
+    Ids ids = ids_in_call(thread);
+    if (call != SYS_getresuid && call != SYS_getresgid)
+        return answer(thread, call == SYS_getuid || call == SYS_getgid ? ids.real : ids.effective);
+    for (int place : {0, 1, 2}) store(thread, thread.argument(place), place ? ids.effective : ids.real);
+    answer(thread, 0);
+}
+
+// The owner that chown has given to a file. Without one, the caller's files belong to whoever looks at them.
+inline void show_owner(const Process& process, Inode inode, uint32_t& user, uint32_t& group) {
+    if (!process.container || user) return;
+    auto found = file_times.find(inode);
+    FileTimes known = found == file_times.end() ? FileTimes() : found->second;
+    user = known.user.value_or(process.user.effective);
+    group = known.group.value_or(process.group.effective);
+}
+
+// chown, lchown, fchown and fchownat.
+inline void pretend_change_of_owner(Thread& thread, const std::string& path) {
+    Word call = thread.call();
+    bool is_of_link = call == SYS_lchown || (call == SYS_fchownat && thread.argument(4) & AT_SYMLINK_NOFOLLOW);
+    struct stat file;
+    if ((is_of_link ? lstat : stat)(path.c_str(), &file) < 0) throw Refusal{errno};
+    int place = call == SYS_fchownat ? 2 : 1;
+    if (int user = thread.argument(place); user != -1) times_of(file).user = user;
+    if (int group = thread.argument(place + 1); group != -1) times_of(file).group = group;
+    answer(thread, 0);
+}
+
+}  // namespace tracer
