@@ -387,7 +387,7 @@ def test_1_for_a_system_that_breaks_the_contract(
     assert message in capsys.readouterr().out.splitlines()[0]
 
 
-@pytest.mark.parametrize("attribute", ["breathless", "dawdling"])
+@pytest.mark.parametrize("attribute", [pytest.param("breathless", marks=pytest.mark.long), "dawdling"])
 @pytest.mark.slow
 def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first(attribute: str) -> None:
     assert {ping(attribute, "--seed", seed) for seed in range(10)} == {1}
