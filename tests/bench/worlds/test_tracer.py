@@ -54,6 +54,9 @@ AS_ON_LINUX = {
     "overrun": "signals 1 at 2.2\noverruns 4 at 2.2\n",
     "cycle counter with faults blocked": "blocked 1 at 0.0\nhandled 0 at 0.0\n",
     "robust mutex": "locked Owner died at 2.0\n",
+    "mutex with priority inheritance": (
+        "made 0 at 0.0\ntried Device or resource busy at 0.1\nlocked 0 at 1.0\nlocked Owner died at 1.7\n"
+    ),
     "semaphore at two addresses": "taken 0 at 1.0\n",
     "processor time": "tenths used 0 at 1.0\ncomputed\n",
     "some polls": "done 0 at 0.0\n",

@@ -263,6 +263,18 @@ static std::map<std::string, void (*)()> cases = {
         pthread_mutex_init(&mutex, &kind), in_thread([] { pthread_mutex_lock(&mutex), sleep(2); });
         sleep(1), errno = pthread_mutex_lock(&mutex), say("locked", -1);
     }},
+    {"mutex with priority inheritance", [] {
+        static pthread_mutex_t mutex;
+        pthread_mutexattr_t kind;
+        pthread_mutexattr_init(&kind), pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
+        pthread_mutexattr_setprotocol(&kind, PTHREAD_PRIO_INHERIT), say("made", pthread_mutex_init(&mutex, &kind));
+        in_thread([] { pthread_mutex_lock(&mutex), sleep(1), pthread_mutex_unlock(&mutex); });
+        usleep(100'000), errno = pthread_mutex_trylock(&mutex), say("tried", -1);
+        say("locked", pthread_mutex_lock(&mutex));
+        in_thread([] { pthread_mutex_lock(&mutex), usleep(500'000); });
+        usleep(200'000), pthread_mutex_unlock(&mutex), usleep(200'000);
+        errno = pthread_mutex_lock(&mutex), say("locked", -1);
+    }},
     {"semaphore at two addresses", [] {
         int file = open("file", O_CREAT | O_RDWR, 0600);
         auto map = [&] { return (sem_t*)mmap(nullptr, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0); };

@@ -94,6 +94,28 @@ inline void futex_requeue(Thread& thread, Futex futex) {
     answer(thread, woken + moved);
 }
 
+// A mutex with priority inheritance holds the id of its owner. Priorities mean nothing here, so it is a plain lock.
+// Without a deadline, the thread does not wait.
+inline void futex_lock(Thread& thread, Futex futex, std::optional<Deadline> deadline) {
+    uint32_t value = load<uint32_t>(thread, futex.address), owner = value & FUTEX_TID_MASK;
+    if (owner == uint32_t(thread.id)) return answer(thread, -EDEADLK);
+    store<uint32_t>(thread, futex.address, value | FUTEX_WAITERS | (owner ? 0 : thread.id));
+    if (!owner || !deadline) return answer(thread, owner ? -EAGAIN : 0);
+    Wait& wait = block(thread, *deadline);
+    wait.futex = futex;
+    wait.futex.ticket = thread.node().tickets++;
+    wait.restart = Restart::always;
+    wait.ready = [futex, deadline](Thread& thread, Wait&) { futex_lock(thread, futex, deadline); };
+    wait.expired = answering(-ETIMEDOUT);
+}
+
+inline void futex_unlock(Thread& thread, Futex futex) {
+    if ((load<uint32_t>(thread, futex.address) & FUTEX_TID_MASK) != uint32_t(thread.id)) throw Refusal{EPERM};
+    store<uint32_t>(thread, futex.address, 0);
+    wake(thread.process, futex, INT32_MAX);  // One waiter could time out before it has marked the lock as awaited.
+    answer(thread, 0);
+}
+
 inline void on_futex(Thread& thread) {
     int flags = thread.argument(1), operation = flags & FUTEX_CMD_MASK;
     Futex futex{thread.argument(0), FUTEX_BITSET_MATCH_ANY, !(flags & FUTEX_PRIVATE_FLAG)};
@@ -113,6 +135,12 @@ inline void on_futex(Thread& thread) {
             [[fallthrough]];
         case FUTEX_REQUEUE:
             return futex_requeue(thread, futex);
+        case FUTEX_LOCK_PI:
+            return futex_lock(thread, futex, when(CLOCK_REALTIME, load_time(thread, thread.argument(3))));
+        case FUTEX_TRYLOCK_PI:
+            return futex_lock(thread, futex, std::nullopt);
+        case FUTEX_UNLOCK_PI:
+            return futex_unlock(thread, futex);
         default:
             return refuse_as_absent(thread, "futex with the operation " + std::to_string(operation));
     }
