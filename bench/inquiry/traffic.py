@@ -19,6 +19,7 @@ from splitbrain.reports.story.story import Event, Story
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.traffic.excerpt import Interest, excerpt
 from splitbrain.reports.traffic.observations import Traffic
+from splitbrain.reports.traffic.payloads import shortened
 from splitbrain.reports.traffic.trails import Follower
 from splitbrain.reports.words import clipped
 
@@ -45,7 +46,7 @@ def with_traffic(record: RunRecord, verdicts: Sequence[Verdict], played: Played)
     followed = [found for each in _writes(run) if (found := follower.follow(each, names[each.process]))]
     interest = Interest(
         time,
-        [at for each in evidence_of(run) for at in (each.invoked, each.completed) if at is not None],
+        evidence_of(run),
         [*{*kills.values(), *(at for each in faults for at in (each.start, each.stop) if at is not None)}],
         [each for _, sightings in followed for each in sightings],
     )
@@ -77,7 +78,7 @@ def _writes(run: JudgedRun) -> list[Operation]:
 
 def _events(entries: Sequence[Entry]) -> Iterator[Event]:
     for place, each in enumerate(each for each in entries if each.kind != "violation"):
-        data = clipped(each.data, 160)
+        data = shortened(each.data) if each.kind in ("transfer", "file") else clipped(each.data, 160)
         if each.kind in ("transfer", "log", "event"):
             verb = {"log": " logs", "event": " reports"}.get(each.kind, "")
             text = f"{each.place}{verb}: {data}" + (f" ({each.text})" if each.text else "")

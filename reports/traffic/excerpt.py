@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from typing import Final, Literal
 
+from splitbrain.histories.operation import Operation
 from splitbrain.support.units import MILLISECOND
 
 from ..server_record import Entry
@@ -44,10 +45,10 @@ class _Row:
 
 @dataclass(frozen=True)
 class Interest:
-    """The times that matter (nanoseconds): of the violation, of the evidence's requests and answers, and of faults."""
+    """The evidence, the followed values, and the times of the violation and of faults (nanoseconds)."""
 
     violation: int
-    operations: Sequence[int] = ()
+    operations: Sequence[Operation] = ()
     faults: Sequence[int] = ()
     sightings: Sequence[Sighting] = ()
 
@@ -55,7 +56,8 @@ class Interest:
 def excerpt(traffic: Traffic, servers: Collection[str], interest: Interest, clock: TimeFormat) -> list[Entry]:
     """The entries in the order of time. Their `rank` says which to keep for a shorter excerpt."""
     places = dict(interest.sightings)
-    breaks = sorted((interest.violation, *interest.operations, *interest.faults))
+    ends = [time for each in interest.operations for time in (each.invoked, each.completed) if time is not None]
+    breaks = sorted((interest.violation, *ends, *interest.faults))
     rows = _folded(sorted(_rows(traffic), key=lambda row: row.time), breaks, places)
     times = [row.time for row in rows]
 
@@ -67,8 +69,9 @@ def excerpt(traffic: Traffic, servers: Collection[str], interest: Interest, cloc
     earlier_faults = [time for time in sorted(interest.faults, reverse=True) if time <= interest.violation]
     wanted = _in_turn(
         (near(interest.violation, 3, 1), 4),
+        (chain.from_iterable(_of_client(rows, times, each) for each in reversed(interest.operations)), 2),
         (sorted(sighted, key=lambda place: [*places].index(rows[place].subject)), 2),
-        (_in_turn(*((near(time, 1, 1), 1) for time in interest.operations)), 3),
+        (_in_turn(*((near(time, 1, 1), 1) for time in ends)), 3),
         (_rare(rows, servers, bisect_right(times, interest.violation)), 3),
         (chain.from_iterable(islice(near(time, 1, 1), 24) for time in earlier_faults), 2),
     )
@@ -119,6 +122,14 @@ def _folded(rows: Iterable[_Row], breaks: Sequence[int], apart: Collection[objec
         else:
             first.repeats, first.last = first.repeats + 1, row.time
     return kept
+
+
+def _of_client(rows: Sequence[_Row], times: Sequence[int], operation: Operation) -> list[int]:
+    """The places of the first and the last transfer of an operation's client: mostly its request and its answer."""
+    during = range(bisect_left(times, operation.invoked), bisect_right(times, operation.completed or operation.invoked))
+    subjects = ((place, rows[place].subject) for place in during)
+    own = [place for place, it in subjects if isinstance(it, Transfer) and operation.node in (it.src, it.dst)]
+    return [*own[-1:], *own[:1]]
 
 
 def _rare(rows: Sequence[_Row], servers: Collection[str], end: int) -> Iterator[int]:

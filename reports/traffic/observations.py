@@ -33,9 +33,9 @@ class FileCall(NamedTuple):
     takes: int | None = None
     is_cut_short: bool = False
 
-    def words(self, clock: TimeFormat) -> str:
-        """The call without its server: writes 20 bytes at offset 160 of `log`."""
-        file = f"`{plain(self.path, 80)}`" if self.path else "all files or a mapping"
+    def words(self, clock: TimeFormat, name: str = "") -> str:
+        """The call without its server: writes 20 bytes at offset 160 of `log`. A `name` replaces the path."""
+        file = (name or f"`{plain(self.path, 80)}`") if self.path else "all files or a mapping"
         match self.call:
             case "write" if self.size:
                 return f"writes {counted(self.size, 'byte')} at offset {self.start:,} of {file}"

@@ -20,10 +20,12 @@ T = TypeVar("T", Transfer, FileCall)
 
 EARLIER: Final = 200
 """Bytes that are in so many transfers or writes before a value is written have another meaning, and are not sought."""
+OVERLAP: Final = 32
+"""A value of so many bytes is found even if two pieces of data share it."""
 
 
 class Sighting(NamedTuple):
-    """A transfer or a write that has the value's bytes at the place `start`."""
+    """A transfer or a write that has the value's bytes at about the place `start`."""
 
     carrier: Transfer | FileCall
     start: int
@@ -43,8 +45,8 @@ class Follower:
         traffic, since = self.traffic, write.invoked
         transfers = sorted((*traffic.transfers, *traffic.undelivered), key=lambda each: each.sent)
         writes = [each for each in traffic.file_calls if each.data]
-        sent = _search(written(write), [(each.sent, each) for each in transfers], since, self.until)
-        stored = _search(written(write), [(each.time, each) for each in writes], since, self.until)
+        sent = _search(written(write), [*_with_earlier_pieces(transfers)], since, self.until)
+        stored = _search(written(write), [(each.time, each.data, each) for each in writes], since, self.until)
         is_passed_on = any(each.src in self.kills and each.dst in self.kills for each in sent)
         if not is_passed_on and not stored:
             return None
@@ -60,9 +62,8 @@ class Follower:
             sightings += [Sighting(each, own[each].start()) for each in [*own][:1]]
         if not is_passed_on and len(self.kills) > 1:
             lines.append("No transfer between servers is seen to have it, but they may encode it in another way.")
-        if any(len(each.data) < each.size for each in transfers if since <= each.sent <= self.until) or any(
-            len(each.data) < each.size for each in writes if since <= each.time <= self.until
-        ):
+        timed = (*((each.sent, each) for each in transfers), *((each.time, each) for each in writes))
+        if any(len(each.data) < each.size for time, each in timed if since <= time <= self.until):
             lines.append("Of some large transfers or writes, only the first bytes were searched.")
         value, begun = show(written(write), 40), self.clock.at(since)
         heading = f"The bytes of {value}, from {client}'s {keyed_request(write)} at {begun} to the violation"
@@ -95,20 +96,30 @@ class Follower:
             is_meanwhile = call.server == write.server and write.time <= call.time <= (killed or self.until)
             if is_meanwhile and call.path in (path, ""):
                 if call.call == "sync" and not call.is_stopped:
-                    return f"writes {where}, and at {self.clock.at(call.time)} it {call.words(self.clock)}"
+                    return f"writes {where}, and at {self.clock.at(call.time)} it {call.words(self.clock, 'that file')}"
                 path = call.new_path or path
         end = "" if killed is None else f" before it goes down at {self.clock.at(killed)}"
         return f"writes {where}, and does not sync that file{end}"
 
 
-def _search(value: Value, timed: Sequence[tuple[int, T]], since: int, until: int) -> dict[T, re.Match[bytes]]:
-    """The transfers or writes between two times that have the value, in their order."""
-    earlier = [each.data for time, each in timed if time < since][-EARLIER:]
+def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, bytes, Transfer]]:
+    """Large or slow data arrives in pieces, which may split a value. So each begins with the end of the one before."""
+    ends: dict[tuple[int, str, int], bytes] = {}
+    for each in transfers:
+        whole = each.connection, each.src, each.sent
+        data = ends.get(whole, b"") + each.data
+        ends[whole] = data[-OVERLAP:] if each.connection else b""
+        yield each.sent, data, each
+
+
+def _search(value: Value, timed: Sequence[tuple[int, bytes, T]], since: int, until: int) -> dict[T, re.Match[bytes]]:
+    """The transfers or writes between two times that have the value. Each is given after its time and its data."""
+    earlier = [data for time, data, _ in timed if time < since][-EARLIER:]
     telling = [each for each in _patterns(value) if not any(re.search(each, data) for data in earlier)]
     if not telling:
         return {}
     pattern = re.compile(b"|".join(telling))
-    return {each: found for time, each in timed if since <= time <= until and (found := pattern.search(each.data))}
+    return {each: found for time, data, each in timed if since <= time <= until and (found := pattern.search(data))}
 
 
 def _patterns(value: Value) -> Iterator[bytes]:

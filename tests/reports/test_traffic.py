@@ -99,6 +99,14 @@ def test_an_old_vote_is_kept_among_many_appends_and_gaps_are_counted() -> None:
     assert len(chosen) + sum(each.omitted for each in chosen) == len(transfers)
 
 
+def test_the_request_and_the_answer_of_the_evidence_come_first() -> None:
+    (write,) = build([(0, "write", 157, None, "fail", 100, 900)]).operations
+    transfers = [sent("n1", "n2", time, b"APPEND %d" % time) for time in range(2000)]
+    transfers += [sent("s1", "n1", 200, b"put"), sent("n1", "s1", 800, b"no")]  # `build` calls each client s1.
+    chosen = excerpt(Traffic(transfers), SERVERS, Interest(2000 * MS, [write]), TimeFormat())
+    assert {"put", "no"} <= {each.data for each in chosen if each.rank < 20}
+
+
 def test_a_trail_says_where_the_value_went_and_where_it_did_not() -> None:
     transfers = [
         sent("c0", "n1", 10, b"put 157"),
@@ -118,7 +126,12 @@ def test_a_trail_says_where_the_value_went_and_where_it_did_not() -> None:
 def test_a_trail_follows_a_file_that_is_renamed() -> None:
     rename, sync = FileCall("n1", 13 * MS, "rename", "new", "db"), FileCall("n1", 14 * MS, "sync", "db", takes=MS)
     lines = trail(Traffic([], file_calls=[wrote("n1", 12, b"157", "new"), rename, sync]))
-    assert lines[0].endswith("and at 0.014 s it syncs `db` until 0.015 s.")
+    assert lines[0].endswith("and at 0.014 s it syncs that file until 0.015 s.")
+
+
+def test_a_value_that_arrives_in_two_pieces_is_found() -> None:
+    pieces = [sent("n1", "n2", 11, b"put 15", takes=20), sent("n1", "n2", 11, b"7;", takes=30)]
+    assert "n2 gets them from n1 at 0.041 s (`put 157;`)." in trail(Traffic(pieces))
 
 
 def test_a_trail_does_not_deny_what_it_cannot_read() -> None:

@@ -107,6 +107,11 @@ class End:
         return bool(hung_up.poll(0))
 
     @property
+    def drops_data(self) -> bool:
+        """Whether data that arrives now cannot reach a program."""
+        return self.is_closed or self.has_gap or (self._has_sent_fin and self.is_orphan)
+
+    @property
     def keeps_port(self) -> bool:
         """Linux drops a closed socket whose peer has not closed within the same time as that of TIME_WAIT."""
         is_dropped = self._closed_first is not None and self._ends.timers.now > self._closed_first + TIME_WAIT

@@ -15,8 +15,8 @@ class FileCalls:
         self.calls: list[FileCall] = []
         self._simulation = simulation
         self._name = name
-        self._is_sync_named = False
-        """Whether the last call is a sync of the present slice."""
+        self._asked: FileCall | None = None
+        """The latest call, if it is a sync that is still to begin."""
         self._syncs = 0
         """The number of syncs that are under way."""
         self._only_sync: int | None = None
@@ -28,22 +28,25 @@ class FileCalls:
         self.calls.append(
             FileCall(self._name, time, step.call, step.path, step.new_path, start, size, data, is_stopped)
         )
-        self._is_sync_named = step.call == "sync"
+        self._asked = self.calls[-1] if step.call == "sync" else None
 
     def end_slice(self, moment: Moment | None, time: int) -> None:
         """The start and the end of a sync each end a slice. The data of that slice leaves at the same time."""
         if moment == "sync_start":
-            call = self.calls.pop() if self._is_sync_named else FileCall(self._name, time, "sync", "")
+            asked, self._asked = self._asked, None
+            if asked is not None and not asked.is_stopped:
+                self.calls.pop()
             self._only_sync = None if self._syncs else len(self.calls)
             self._syncs += 1
-            self.calls.append(call._replace(time=time))
+            self.calls.append(FileCall(self._name, time, "sync", asked.path if asked else ""))
         elif moment == "sync_done":
             self._syncs -= 1
             self._end_sync(ended=time)
-        self._is_sync_named = False
+        if self._asked is not None and not self._asked.is_stopped:  # It has failed, or is asynchronous.
+            self._asked = None
 
     def kill(self) -> None:
-        self._syncs = 0
+        self._syncs, self._asked = 0, None
         self._end_sync(is_cut_short=True)
 
     def _end_sync(self, ended: int | None = None, *, is_cut_short: bool = False) -> None:

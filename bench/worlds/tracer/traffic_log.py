@@ -68,7 +68,7 @@ class WireTap:
         if self.capture is not None:
             self.capture.segment(packet)
         if self.log is not None:
-            self.log.add(self.src, self.dst, packet, is_lost=packet.receiver.is_closed or packet.receiver.has_gap)
+            self.log.add(self.src, self.dst, packet, is_lost=packet.receiver.drops_data)
 
     def lost(self, packet: Packet) -> None:
         if self.log is not None:

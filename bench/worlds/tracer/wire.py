@@ -43,9 +43,11 @@ class Receiver(Hashable, Protocol):
     """When the latest packet for it arrives. No packet overtakes another."""
 
     connection: Connection
-    is_closed: bool
     has_gap: bool
     """Whether a packet for it is lost for good, so that it must take no later data."""
+
+    @property
+    def drops_data(self) -> bool: ...
 
     def receive(self, flag: Flag, data: bytes) -> None: ...
 

@@ -220,6 +220,15 @@ def test_the_relay_keeps_the_data_that_never_arrives(pair: Pair) -> None:
     assert not pair.relay.transfers
 
 
+def test_data_for_a_killed_server_does_not_count_as_arrived(pair: Pair) -> None:
+    pair.start("client", "at(0.5); end = dial(); at(1.5); end.sendall(b'too late'); at(9)")
+    pair.run(1)
+    pair.machines["server"].kill()
+    pair.relay.collect(pair.simulation.now, pair.machines["server"].wake)
+    pair.run(2)
+    assert [each.data for each in pair.relay.undelivered] == [b"too late"]
+
+
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("tshark"), reason="needs tshark")
 def test_tshark_reads_large_writes_datagrams_and_refusals(tmp_path: Path) -> None:

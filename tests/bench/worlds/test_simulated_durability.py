@@ -2,6 +2,7 @@
 
 import shlex
 import sys
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,10 @@ from traced import PROGRAMS, needs_tracer
 from splitbrain import Fault, RunResult, Test, Trigger, run
 from splitbrain.bench.directories.directory import read_plan
 from splitbrain.bench.run import Recording
+from splitbrain.bench.worlds.tracer.disk import TracedDisk
+from splitbrain.bench.worlds.tracer.file_calls import FileCalls
+from splitbrain.bench.worlds.tracer.machine import Machine
+from splitbrain.bench.worlds.tracer.simulation import Simulation
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]
@@ -101,6 +106,25 @@ def test_the_story_of_a_database_names_the_files_that_lost_changes(tmp_path: Pat
     schedule = faults("power", [("complete", "write")] * 3, SECOND * 2 // 3)
     story = database("forgiving", schedule, directory=tmp_path / "run").record.story
     assert "n1 is about to lose power, and the disk will lose unsynced changes of n1/" in "\n".join(story.lines())
+
+
+def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Path) -> None:
+    program = "import os; f = os.open('log', 66); os.pwritev(f, [b'ab', b'c'], 5); os.fsync(f)"
+    program += "; os.ftruncate(f, 2); os.fsync(f)"
+    (tmp_path / "n1").mkdir()
+    with closing(Simulation(tmp_path, seed=1)) as simulation:
+        machine = Machine(simulation, "n1", lambda *_: None)
+        machine.file_calls = log = FileCalls(simulation, "n1")
+        TracedDisk(simulation, machine.number, "n1", has_journal=True).mount()
+        machine.start([[sys.executable, "-IS", "-c", program]], "n1", tmp_path / "log")
+        machine.wake()
+        while len(log.calls) < 5:
+            assert simulation.step(SECOND)
+        machine.kill()
+    _, write, sync, truncation, last_sync = log.calls
+    assert (write.path, write.start, write.data, truncation.start) == ("log", 5, b"abc", 2)
+    assert write.time <= sync.time < sync.time + sync.takes <= truncation.time
+    assert (sync.is_cut_short, last_sync.is_cut_short) == (False, True)
 
 
 def test_the_events_say_when_the_power_fails_and_leave_out_faults_that_hit_nobody(tmp_path: Path) -> None:
