@@ -13,6 +13,7 @@ from splitbrain.systems.random_streams import derive, stream
 from .combinations import combined
 from .demands import demands
 from .fault import ANY_CLASS, Fault
+from .long_faults import long_faults
 from .outages import MARGIN, Target, outages, slow_outages
 from .outline import outline_of
 from .parameters import Parameters
@@ -25,6 +26,8 @@ from .selection import NONE, SIMULATED, demanded, is_swarm, parse
 
 def draw_plan(test: Parameters) -> Plan:
     """The plan of a test. Raises UsageError if its faults do not exist, or are beyond the fault model."""
+    if plan := long_faults(test):
+        return plan
     outline = outline_of(test)
     plan = Plan(test.schedule, outline) if test.schedule else _drawn(test, outline)
     if not test.has_upgrade or any(fault.family == "upgrade" for fault in plan.faults):

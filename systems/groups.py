@@ -34,6 +34,11 @@ def tells_roles(database: Database) -> bool:
     return any(defines(each, "role") for each in (database, *own) if isinstance(each, Database))
 
 
-def is_application(database: Database | None) -> bool:
-    """Whether checks after the heal judge the system. Such a system is tested for its recovery."""
-    return database is not None and defines(database, "checks")
+def is_application(database: Database, failover: object) -> bool:
+    """Whether the system is made of services, and not of replicas that take over from each other.
+
+    Its groups have fixed sizes. And it has checks, or else a service with only one server, and no failovers.
+    """
+    sizes = [group.servers for group in database.groups.values()]
+    has_lone_service = len(sizes) > 1 and 1 in sizes and not failover and not defines(database, "role")
+    return bool(sizes) and all(sizes) and (defines(database, "checks") or has_lone_service)

@@ -151,6 +151,9 @@ class FaultModel:
     `traced` is set by the bench where it sees the writes and syncs of other programs, so that kills are aimed at them.
     `sockets` is set for simulated services. Although their links are `reliable`, their datagrams may be repeated, and a
     kill may lose the data that they have sent into a partition.
+
+    `application` says that the servers are services that depend on each other, so that clients may not be served while
+    one is away. Runs test their recovery, and some have a few long faults.
     """
 
     groups: Mapping[str, Tolerance]
@@ -175,6 +178,7 @@ class FaultModel:
     failover: int | None = None
     traced: bool = False
     sockets: bool = False
+    application: bool = False
 
     def __post_init__(self) -> None:
         """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""

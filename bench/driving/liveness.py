@@ -1,7 +1,7 @@
 """Checks that every client gets an answer to every kind of operation after the faults are healed."""
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -16,7 +16,8 @@ class Probes:
 
     A session may wait for ever on a dead connection, while the system would serve a new one. So with a `timeout`, a try
     has only until half of the bound is over, and each later try has this timeout. A thread for which `is_stranded` is
-    true gives up at its first failure, because its own server is gone.
+    true gives up at its first failure, because its own server is gone. The operations named in `slow` have the whole
+    bound for one try.
     """
 
     PAUSE = 50 * MILLISECOND
@@ -29,8 +30,10 @@ class Probes:
         is_stranded: Callable[[int], bool] = lambda thread: False,
         *,
         backs_off: bool = False,
+        slow: Collection[str] = (),
     ) -> None:
         self._backs_off = backs_off
+        self._slow = slow
         self._timeout = timeout
         self._is_stranded = is_stranded
         self.stranded: set[int] = set()
@@ -106,7 +109,7 @@ class Probes:
 
     def deadline(self, thread: int, now: int) -> int:
         """Until when a try has time that the thread begins now."""
-        if self._timeout is None:
+        if self._timeout is None or self._f.get(thread) in self._slow:
             return self._end(thread, now)
         return _deadline(self._tried.get(thread, now), now, self._bound, self._timeout)
 

@@ -30,7 +30,7 @@ def story_of_assertion(played: Played, broken: Finding, *, minimal: bool) -> Sto
         *_operations(played, broken),
     ]
     steps.sort(key=lambda each: each.time)
-    last = _note(broken.time, broken.node, f"{broken.node} breaks {broken.name}: {broken.sentence}", broken.name)
+    last = note(broken.time, broken.node, f"{broken.node} breaks {broken.name}: {broken.sentence}", broken.name)
     story = Story(sentences=(*steps, last), note=UNTRIED if faults else "")
     if minimal:
         story = replace(story, note=all_needed(earlier, TimeFormat(began)), needs=tuple(each.unit for each in earlier))
@@ -40,7 +40,7 @@ def story_of_assertion(played: Played, broken: Finding, *, minimal: bool) -> Sto
 def _events(played: Played, broken: Finding) -> Iterator[Sentence]:
     events = [each for each in played.world.events if each.server == broken.node and each.time <= broken.time]
     for each in events[-EVENTS:]:
-        yield _note(each.time, each.server, f"{each.server} reports: {clipped(each.text, 200)}", each.text)
+        yield note(each.time, each.server, f"{each.server} reports: {clipped(each.text, 200)}", each.text)
 
 
 def _operations(played: Played, broken: Finding) -> Iterator[Sentence]:
@@ -56,6 +56,7 @@ def _operations(played: Played, broken: Finding) -> Iterator[Sentence]:
         )
 
 
-def _note(time: int, server: str, text: str, label: str) -> Sentence:
+def note(time: int, server: str, text: str, label: str) -> Sentence:
+    """A sentence with a note at the server in the picture."""
     mark = Mark(time=time, kind="note", node=server, label=clipped(label, 40), text=text)
     return Sentence(time=time, node=server, text=text, marks=(mark,))

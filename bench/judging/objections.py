@@ -27,6 +27,8 @@ NO_SPLIT_BRAIN: Final = (
     "no operation succeeded during a fault ({families}), so the partitions could not show a split brain; "
     "try other seeds (--seeds 20)"
 )
+SOME_WORK: Final = 5
+"""So many operations must succeed before the heal of an application, if most others do not."""
 
 NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add", "enqueue"})
 """A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
@@ -36,11 +38,14 @@ def objection_to(run: Measurement) -> tuple[Grade, str] | None:
     """The grade and the sentence of the first objection that holds; None if the run proves something."""
     played = run.played
     healed_at = played.summary.healed_at
-    if of_faults := objection_to_faults(played.history, played.faults, played.effects, healed_at):
+    is_application = run.system.fault_model.application
+    must_serve_until = None if is_application else healed_at
+    if of_faults := objection_to_faults(played.history, played.faults, played.effects, must_serve_until):
         return of_faults
     if healed_at is None or run.is_chosen:
         return None
-    return next(((grade, sentence) for grade, objection in OBJECTIONS if (sentence := objection(run))), None)
+    objections = TO_APPLICATIONS if is_application else OBJECTIONS
+    return next(((grade, sentence) for grade, objection in objections if (sentence := objection(run))), None)
 
 
 def objection_to_faults(
@@ -99,6 +104,12 @@ def few_successes(run: Measurement) -> str:
         "try other seeds, fewer --faults, or a longer --timeout" if run.effective else "see the logs of the servers"
     )
     return f"only {succeeded:,} of {len(before):,} operations succeeded before the final requests: {advice}"
+
+
+def little_work(run: Measurement) -> str:
+    """`few_successes` for an application. A long outage may refuse most operations, but some work must be at stake."""
+    succeeded = sum(each.outcome == "ok" and each.invoked < run.end for each in run.operations)
+    return few_successes(run) if succeeded < SOME_WORK or not run.effective else ""
 
 
 def stopped_serving(run: Measurement) -> str:
@@ -177,3 +188,11 @@ OBJECTIONS: Final[Sequence[tuple[Grade, Callable[[Measurement], str]]]] = (
     ("vacuous", no_chance_of_split_brain),
 )
 """Each function returns its sentence, or "" if it does not hold. The first one that holds decides."""
+TO_APPLICATIONS: Final[Sequence[tuple[Grade, Callable[[Measurement], str]]]] = (
+    ("vacuous", no_write),
+    ("vacuous", little_work),
+    ("vacuous", stopped_serving),
+    ("vacuous", stopped_serving_one_kind),
+    ("vacuous", no_fault_tested),
+)
+"""An application need not serve while its only database is away. Its runs test whether it recovers."""

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.reports.named_values import named_by
 from splitbrain.reports.story.suspects import named_operations
 from splitbrain.support.units import MILLISECOND
 
@@ -77,7 +78,7 @@ def requests_near_evidence(result: RunResult) -> Proposals:
     """
     test, starts = result.test, [start for start, _ in _spans(result).values()]
     operations = _operations_of_requests(result)
-    indexes = {each.index for each in _evidence(result)}
+    indexes = {each.index for each in _evidence(result) or _named_by_check(result)}
     evidence = {place for place, each in operations.items() if each.index in indexes}
     evidence |= {place for place, each in enumerate(test.requests) if each.at is None}
 
@@ -159,6 +160,12 @@ def _evidence(result: RunResult) -> Sequence[Operation]:
     proofs = (evidence for verdict in result.verdicts for evidence in verdict.evidence)
     first = next(chain(proofs, named_operations(result.verdicts, result.history)), None)
     return () if first is None else first.operations
+
+
+def _named_by_check(result: RunResult) -> Sequence[Operation]:
+    """The operations of the first value that a failed check names."""
+    outputs = " ".join(each.sentence for each in result.record.findings if each.is_check)
+    return next(iter(named_by(outputs, result.history.operations).values()), ())
 
 
 def _operations_of_requests(result: RunResult) -> dict[int, Operation]:

@@ -1,5 +1,6 @@
 """Looks for the smallest test that fails as a run did."""
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from copy import copy
@@ -193,7 +194,8 @@ def shrink(
         return Shrunk(None, 0, False)  # The session is wrong, and its traceback says where.
     cost, is_costly = result.events + TRY, kind_of_test(result.test).costly
     with closing(Workers(processes if is_costly else 1)) as workers:
-        search = Search(cause, cause(result), EVENTS * cost, lambda: over() or hurry(), tell, workers)
+        same = partial(_with_output, cause, _words_of_checks(result))
+        search = Search(same, same(result), EVENTS * cost, lambda: over() or hurry(), tell, workers)
         try:
             if is_costly:
                 _in_few_trials(search, result)
@@ -216,6 +218,20 @@ def renumbered(result: RunResult, cause: Cause) -> RunResult:
     with suppress(KeyboardInterrupt):  # Ctrl-C must not lose the run.
         search.first(numbered_faults(result.test), 0 if kind_of_test(result.test).costly else ROUNDS[-1][1])
     return result if search.result is None else search.result
+
+
+def _with_output(cause: Cause, words: set[str], result: RunResult) -> object:
+    """The cause, and whether most words of a failed check are among those of the recorded run.
+
+    A check may also fail because too little is left of the test, as when it finds no order at all.
+    """
+    own = _words_of_checks(result)
+    return cause(result), 2 * len(own & words) >= len(own)
+
+
+def _words_of_checks(result: RunResult) -> set[str]:
+    outputs = " ".join(each.sentence for each in result.record.findings if each.is_check)
+    return set(re.findall(r"\b[^\W\d]+\b", outputs))
 
 
 def _in_rounds(search: Search, result: RunResult, rounds: Sequence[tuple[Sequence[Step], int]]) -> None:

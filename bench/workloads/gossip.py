@@ -11,6 +11,7 @@ from splitbrain.checkers.streams.logs import log
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.maelstrom import names_of, settle, speaks
 
+from ..definition import catalogue
 from ..definition.generators import Anybody, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
@@ -62,9 +63,20 @@ def spread(test: Test, random: random.Random, add: Callable[[], Request], parts:
         settle=SETTLE,
     )
     if not speaks(test.system):
-        return calls
+        return _for_application(test, calls) or calls
     mixed = Anybody(random, Mix(random, (1, Repeat(add)), (1, Repeat(read))))
     return replace(calls, faults=mixed, probes=(), settle=settle(test.options))
+
+
+def _for_application(test: Test, calls: Calls) -> Calls | None:
+    """An application does its work in the background, so its last reads wait for all of its `liveness`."""
+    system = catalogue.system(test.system)
+    if system.database is None or not system.fault_model.application:
+        return None
+    groups = system.deploy(test.servers, None).groups
+    asked = [name for name, group in groups.items() if system.database.groups[group].clients] or list(groups)[:1]
+    final = tuple(Request("read", input=name) for name in asked)
+    return replace(calls, final=final, settle=max(SETTLE, system.fault_model.liveness or 0))
 
 
 def ids(test: Test, random: random.Random) -> Calls:

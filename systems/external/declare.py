@@ -10,7 +10,7 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration, seconds_of
 
 from ..database import SERVER, Check, Database, Group, Site, changes_members
-from ..groups import is_application
+from ..groups import defines, is_application
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, NamedWorkload, System, Tolerance, everyone, one_of_many, one_or_minority
 
@@ -68,6 +68,8 @@ def external(
         tolerance = replace(tolerance, members=one_of_many)
     groups = {name: group.tolerance or tolerance for name, group in database.groups.items()} or {SERVER: tolerance}
     given = list(workloads) if isinstance(workloads, Iterable) and not isinstance(workloads, str) else [workloads]
+    failover = database.failover if failover is None else failover
+    application = is_application(database, failover)
     return System(
         name=name,
         summary=summary,
@@ -79,11 +81,14 @@ def external(
             leaders=True,
             foreign=True,
             tempo=tempo,
-            failover=database.failover if failover is None else failover,  # type: ignore[arg-type]
+            failover=failover,  # type: ignore[arg-type]
+            application=application,
         ),
         workloads=tuple(getattr(each, "name", each) for each in given),
         own_workloads={each.name: each for each in given if hasattr(each, "name")},
-        servers=_replicas(database) or servers,
+        servers=max(group.servers or 1 for group in database.groups.values())
+        if application and defines(database, "checks")
+        else servers,
         database=database,
         options=options,
         isolation=isolation,
@@ -99,12 +104,6 @@ def deploy(servers: int, bug: str | None, groups: Mapping[str, Group] = MappingP
         for number in range(1, (group.servers or servers) + 1)
     }
     return Deployment(servers=dict.fromkeys(names, Node), groups=names, client=ClientNode)
-
-
-def _replicas(database: Database) -> int:
-    """The size of an application's largest group; 0 if it is no application, or if `--servers` decides a size."""
-    sizes = [group.servers or 0 for group in database.groups.values()]
-    return max(sizes) if is_application(database) and sizes and all(sizes) else 0
 
 
 def server_name(group: str, number: int) -> str:
@@ -137,7 +136,7 @@ def _require_sense(database: Database) -> None:
         _require_settings(f"{whose}.groups: {name}", group)
     for name in groups.keys() & deploy(1, None, groups).servers.keys():
         raise UsageError(f"{whose}.groups: {name} is also the name of a server of another group: rename one")
-    if groups and not any(group.clients for group in groups.values()) and not is_application(database):
+    if groups and not any(group.clients for group in groups.values()) and not defines(database, "checks"):
         raise UsageError(f"{whose}.groups: clients have no server to ask: set clients=True in one group")
     _require_checks(f"{whose}.checks", database.checks() if callable(database.checks) else None)
 

@@ -7,9 +7,11 @@ import json
 import os
 import socket
 import sys
+import time
+from dataclasses import replace
 from itertools import count
 
-from splitbrain import Calls, Check, ContractError, Database, Group, Repeat, Request, Workload, external
+from splitbrain import Calls, Check, ContractError, Database, Group, Repeat, Request, Verdict, Workload, external
 
 WORK = "for job in new/*; do [ -e $job ] && mv $job done && echo finished job ${job#new/}; done"
 
@@ -55,7 +57,7 @@ class Jobs(Database):
 
     def all_done(self, site):
         left = sorted(os.listdir(Client(site).folder))
-        return "\n".join(f"job {job} is not done" for job in left)
+        return "\n".join(f"job {job.lstrip('.')} is not done" for job in left)
 
     def last(self, site):
         """It comes only when the first check has passed."""
@@ -84,7 +86,7 @@ class FailedStep(Jobs):
 class Skips(Jobs):
     """Its worker never takes job 103."""
 
-    script = f"while :; do {WORK.replace('[ -e $job ]', '[ -e $job -a $job != new/103 ]')}; sleep 2; done"
+    script = f"while :; do [ -e new/103 ] && mv new/103 new/.103 && echo skips job 103; {WORK}; sleep 2; done"
 
 
 class Exits(Jobs):
@@ -107,6 +109,25 @@ class Restarts(Exits):
 class ReturnsFalse(Jobs):
     def checks(self):
         return [Check("all_done", lambda site: False)]
+
+
+class Slow(Jobs):
+    """Its last request takes 20 s, and gets a wrong answer."""
+
+    name = "judge"
+
+    def connect(self, site):
+        return self
+
+    def checks(self):
+        return []
+
+    def invoke(self, op):
+        return time.sleep(20) or "wrong" if op.f == "wait" else None
+
+    def check(self, history, budget):
+        is_wrong = any(each.output == "wrong" for each in history.operations)
+        return Verdict(self.name, "invalid" if is_wrong else "valid", "the answer to wait was judged")
 
 
 class Asserts(Jobs):
@@ -137,4 +158,8 @@ def application(adapter, workload=JOBS):
 jobs, steps, failed_step = application(Jobs()), application(Steps()), application(FailedStep())
 skips, exits, restarts = application(Skips()), application(Exits()), application(Restarts())
 returns_false = application(ReturnsFalse())
+waiting = Workload(
+    "waits", "a slow last request", lambda *given: replace(calls(*given), final=(Request("wait"),)), (Slow(),)
+)
+slow = application(Slow(), waiting)
 asserts, on_redis = application(Asserts()), application(OnRedis(), "register")

@@ -8,7 +8,7 @@ import applications
 import pytest
 from traced import needs_tracer
 
-from splitbrain import Check, ContractError, Database, Group, RunResult, UsageError, external, run
+from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, UsageError, external, run
 from splitbrain.reports.cause import cause
 
 SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s"}
@@ -35,10 +35,17 @@ class TestSimulated:
         with pytest.raises(ContractError, match=r"^the migration ended with 1$"):
             simulated("failed_step")
 
-    def test_a_failed_check_is_named_with_its_output(self) -> None:
-        result = simulated("skips")
+    def test_a_failed_check_is_named_with_its_output(self, tmp_path: Path) -> None:
+        result = simulated("skips", directory=tmp_path / "run")
         assert (result.grade, result.record.sentence) == ("invalid", "check all_done failed: job 103 is not done")
         assert cause(result) == "all_done"
+        assert result.record.story is not None
+        asked, *others = (each.text for each in result.record.story.sentences)
+        assert asked.endswith("requests submit 103: done")
+        assert others == ["worker1 logs: skips job 103", "The check all_done fails: job 103 is not done"]
+
+    def test_a_slow_final_request_keeps_its_time_in_a_shrunk_test(self) -> None:
+        assert run("applications:slow", world="simulated", seed=1, requests=[Request("wait")]).found_by == ("judge",)
 
     def test_a_check_that_returns_false_does_not_pass(self) -> None:
         result = simulated("returns_false")
@@ -65,8 +72,12 @@ class TestSimulated:
     @pytest.mark.servers
     @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs Redis")
     def test_a_bundled_database_is_a_group_with_its_own_clients(self, tmp_path: Path) -> None:
-        result = simulated("on_redis", time="3s", rate=20, directory=tmp_path / "run")
+        """No operation succeeds during the partition from the only database, and yet its recovery is tested."""
+        cut = Fault(family="partition", shape="isolate-fully", on="cache1", at="2s", lasts="12s")
+        result = run("applications:on_redis", tmp_path / "run", world="simulated", seed=1, schedule=[cut], time="13s")
         assert result.grade == "valid"
+        assert result.record.tested is not None
+        assert result.record.tested.succeeded_during_faults == 0
         assert (tmp_path / "run/nodes/worker1.log").read_text() == "OK\n"
 
 
