@@ -68,7 +68,8 @@ class SiteCoverage:
         ordered = sorted(calls, key=lambda file: (not calls[file][False], file))
         for file in ordered[:LISTED]:
             parts = (("interrupted", calls[file][True]), ("only seen", calls[file][False]))
-            yield f"{file}: " + "; ".join(f"{what} {', '.join(each)}" for what, each in parts if each)
+            name = "the server's directory" if file == "." else file
+            yield f"{name}: " + "; ".join(f"{what} {', '.join(each)}" for what, each in parts if each)
         if len(ordered) > LISTED:
             yield f"… and {counted(len(ordered) - LISTED, 'more file')}: see `sites` in the output of --json"
 

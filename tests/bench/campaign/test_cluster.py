@@ -10,10 +10,12 @@ import tarfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
+from operator import itemgetter
 from pathlib import Path
 
 import pytest
 from killable import CYCLES, DIRECTORY, begin, require_complete, wait_for_a_moment
+from traced import needs_tracer
 
 from splitbrain import Test
 from splitbrain.bench.campaign import dask_pool
@@ -51,6 +53,26 @@ def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
     assert sorted((row["number"], row["grade"]) for row in rows) == [(number, "invalid") for number in range(3)]
     (report,) = Path("runs/ping_pong").glob("*/report.html")
     assert (report.parent / "history.jsonl").exists()
+
+
+@needs_tracer
+@pytest.mark.slow
+def test_aimed_runs_learn_there_as_they_do_here(address: str) -> None:
+    store = Path(__file__).parents[2] / "helpers" / "compacting_store" / "__init__.py"
+    campaign = ["campaign", str(store), "--world", "simulated", "--seeds", "3", "--time", "2s", "--clients", "1"]
+
+    def tried(*options: str) -> list[list[str]]:
+        assert main.run([*campaign, "--seed", "1", "--name", "night", *options]) in (0, 2)
+        rows = sorted(
+            map(json.loads, Path("runs/night/results.jsonl").read_text().splitlines()), key=itemgetter("number")
+        )
+        shutil.rmtree("runs")
+        return [row.get("sites", {}).get("tried", []) for row in rows]
+
+    first, drawn, second = tried("--cluster", address)
+    assert first + second
+    assert not drawn
+    assert tried() == [first, drawn, second]
 
 
 @pytest.mark.slow
