@@ -124,11 +124,11 @@ def _config(compose: tuple[str, ...], path: Path, written: str, variables: tuple
 
 
 def _services(data: Mapping[str, Any], folder: Path, variables: Mapping[str, str]) -> Iterator[tuple[str, Service]]:
-    """The services that `docker compose up` would start."""
+    """The services that `docker compose up` would start. Compose sorts keys, and a seed must not depend on that."""
     active = set(variables.get("COMPOSE_PROFILES", "").split(","))
     with at_key("services"):
         written = converted(data.get("services") or {}, dict[str, dict[str, Any]])
-    for name, keys in written.items():
+    for name, keys in sorted(written.items()):
         with at_key(f"services.{name}"):
             profiles = converted(keys.get("profiles") or [], list[str])
             if not profiles or active & {"*", *profiles}:

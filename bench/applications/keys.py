@@ -28,10 +28,11 @@ NOT_APPLIED: Final = re.compile(
 ONLY_BY_COMPOSE: Final = "is only read by Docker Compose: install it, or write the content into this file"
 REFUSED: Final = {
     "extends": ONLY_BY_COMPOSE,
+    "runtime": "is not simulated, because only Linux programs for x86-64 run",
     "volumes_from": "is not simulated: give both services the same named volume",
     **dict.fromkeys(("network_mode", "pid", "ipc", "uts"), "is not simulated, because each service is a machine"),
     **dict.fromkeys(("extra_hosts", "external_links"), "names hosts outside the run, which cannot be reached"),
-    **dict.fromkeys(("devices", "gpus", "runtime"), "is not simulated, because services get no real devices"),
+    **dict.fromkeys(("devices", "gpus"), "is not simulated, because services get no real devices"),
 }
 
 

@@ -4,7 +4,7 @@ import os
 import posixpath
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Literal
@@ -13,7 +13,21 @@ from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
 
-from .keys import Build, EnvFile, Granted, Keys, Mounted, Need, Port, Secret, Variables, Words, converted, keys_of
+from .keys import (
+    Build,
+    EnvFile,
+    Granted,
+    Keys,
+    Mounted,
+    Need,
+    Network,
+    Port,
+    Secret,
+    Variables,
+    Words,
+    converted,
+    keys_of,
+)
 from .variables import defined_in
 
 Restart = Literal["no", "always", "on-failure"]
@@ -85,6 +99,11 @@ def service_of(
         raise UsageError(f"replicas is {replicas}: give 0 or more")
     build = Build(keys.build) if isinstance(keys.build, str) else keys.build
     needs = keys.depends_on if isinstance(keys.depends_on, dict) else dict.fromkeys(keys.depends_on, Need())
+    needs = {link.partition(":")[0]: Need() for link in keys.links} | needs
+    environment = _from_files(keys, folder, variables) | environment_of(keys.environment, variables)
+    networks = [each for each in keys.networks.values() if each] if isinstance(keys.networks, dict) else []
+    if any(each.ipv4_address or each.ipv6_address for each in networks):
+        not_applied.append("its fixed address")
     return Service(
         name=name,
         image=keys.image,
@@ -94,17 +113,17 @@ def service_of(
         health=() if keys.healthcheck.disable else health_command(keys.healthcheck.test),
         working_dir=keys.working_dir,
         user=keys.user,
-        environment=_from_files(keys, folder, variables) | environment_of(keys.environment, variables),
-        needs={link.partition(":")[0]: Need() for link in keys.links} | needs,
+        environment=dict(sorted(environment.items())),
+        needs=dict(sorted(needs.items())),
         restart=RESTARTS[restart],
         replicas=replicas,
         volumes=(*_volumes(keys, folder), *_secrets(keys, top, folder, variables)),
         ports=tuple(dict.fromkeys(port for each in (*keys.ports, *keys.expose) for port in tcp_ports(each))),
-        hosts=tuple(dict.fromkeys(filter(None, _hosts(name, keys, top)))),
-        networks=tuple(keys.networks) or ("default",),
+        hosts=tuple(sorted({name, keys.container_name, keys.hostname, *_aliases(name, networks, top)} - {""})),
+        networks=tuple(sorted(keys.networks)) or ("default",),
         faults=tuple(keys.extension.faults),
         runs_once=keys.extension.once,
-        not_applied=tuple(not_applied),
+        not_applied=tuple(sorted(not_applied)),
     )
 
 
@@ -113,7 +132,7 @@ def environment_of(written: Variables, variables: Mapping[str, str]) -> dict[str
     if isinstance(written, list):
         written = {name: value if sign else None for name, sign, value in (each.partition("=") for each in written)}
     found = {name: variables.get(name) if value is None else value for name, value in written.items()}
-    return {name: value for name, value in found.items() if value is not None}
+    return {name: value for name, value in sorted(found.items()) if value is not None}
 
 
 def health_command(test: Words) -> tuple[str, ...] | None:
@@ -202,11 +221,8 @@ def _secrets(keys: Keys, top: Mapping[str, Any], folder: Path, variables: Mappin
                 raise UsageError(f"{key}: {each.source} has no content here: give it a `file` that exists")
 
 
-def _hosts(name: str, keys: Keys, top: Mapping[str, Any]) -> Iterator[str]:
-    yield from (name, keys.container_name, keys.hostname)
-    for network in filter(None, keys.networks.values() if isinstance(keys.networks, dict) else ()):
-        if network.ipv4_address or network.ipv6_address:
-            raise UsageError("networks: fixed addresses are not simulated: remove them, and use the services' names")
+def _aliases(name: str, networks: Sequence[Network], top: Mapping[str, Any]) -> Iterator[str]:
+    for network in networks:
         yield from network.aliases
     for other in top["services"].values():
         links = converted(other.get("links") or [], list[str])
