@@ -85,7 +85,8 @@ def _names_in(container: Container, folder: str) -> list[str]:
 
 def _place_of(container: Container, path: str) -> Path | None:
     """The place on this machine of a file that the container gets from its image or from a bound folder."""
-    mount = [each for each in container.mounts if PurePosixPath(path).is_relative_to(each.target)][-1]
+    mounts = (each for each in reversed(container.mounts) if each.kind != "folder")
+    mount = next(each for each in mounts if PurePosixPath(path).is_relative_to(each.target))
     if mount.kind not in ("copy", "disk", "file") or not mount.source:
         return None
     return inside(Path(mount.source), PurePosixPath(path).relative_to(mount.target))

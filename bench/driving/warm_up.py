@@ -17,6 +17,7 @@ from splitbrain.histories.event import Completion, Event
 from splitbrain.histories.history import History
 from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
 from splitbrain.systems.database import READS, Database
+from splitbrain.systems.groups import is_application
 from splitbrain.systems.system import System
 
 from ..definition.catalogue import is_users
@@ -69,7 +70,7 @@ def warm_up(test: Test, system: System, workload: Workload, calls: Calls, promis
         stated = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
     patience = max(stated or FIRST_SUCCESS, promised or 0, test.timeout)
     if is_users(test.workload):
-        return FirstSuccess(calls.faults, test.timeout, patience)
+        return FirstSuccess(calls.faults, test.timeout, patience, is_application(system.database))
     if not calls.probes:
         return None
     return EachKind(test, workload, calls.probes, promised, patience, stated or OTHER_KINDS)
@@ -79,12 +80,14 @@ class FirstSuccess(WarmUp):
     """The first requests of a user's workload, slowly, until one succeeds.
 
     Such a workload may count on being the first to write, and its probes may fail until it has. So nothing is added.
+    If it `backs_off`, the pauses grow with the time, because each request of an application may start a program.
     """
 
     is_extra = False
 
-    def __init__(self, requests: Generator, timeout: int, patience: int) -> None:
+    def __init__(self, requests: Generator, timeout: int, patience: int, backs_off: bool = False) -> None:
         self._requests = requests
+        self._backs_off = backs_off
         self._timeout = timeout
         self._patience = patience
         self._end: int | None = None
@@ -104,7 +107,8 @@ class FirstSuccess(WarmUp):
             return Wait(self._again)
         step = self._requests.next(context)
         if isinstance(step, Request):
-            self._again = context.now + PAUSE
+            waited = context.now - (self._end - self._patience)
+            self._again = context.now + max(PAUSE, waited // 4 if self._backs_off else 0)
         return step
 
     def update(self, update: Update) -> None:
