@@ -77,8 +77,8 @@ def segments_overlap(run: RunResult) -> bool:
 
 
 def unserved_after_power_failure(run: RunResult) -> bool:
-    """No server has crashed, and yet clients are never served again."""
-    return run.found_by == ("liveness",) and bool(_periods(run, "power"))
+    """The replicas of NATS wait for a leader to repair them, and so never become ready."""
+    return _crashed_with(run, "catchup aborted, no leader") and bool(_periods(run, "power"))
 
 
 def cluster_forgotten(run: RunResult) -> bool:

@@ -29,6 +29,8 @@ class RunSites(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The sites that the run's failure needs."""
     needs_earlier_faults: bool = False
     """Whether faults at the blamed sites alone do not repeat the failure."""
+    unplaced: str = ""
+    """The cause of the run's failure, if no site alone repeats it."""
     has_sites: bool = False
     minds_idle: bool = False
     """Whether a server failed or ended only because time was skipped."""

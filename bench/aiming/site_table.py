@@ -26,6 +26,8 @@ class SiteTable:
 
     tried: Counter[str] = field(default_factory=Counter)
     failing: set[str] = field(default_factory=set)
+    unplaced: set[str] = field(default_factory=set)
+    """The causes of the failures that it could not trace to a site."""
     may_idle: bool = True
     """False once a server has failed or ended only because time was skipped."""
     may_enlarge: bool = True
@@ -38,6 +40,7 @@ class SiteTable:
         self.runs += 1
         self.tried.update(run.tried)
         self.failing.update(run.blamed[-1:])
+        self.unplaced.update(filter(None, [run.unplaced]))
         self.may_idle &= not run.minds_idle
         self.may_enlarge &= not run.minds_large_values
         self.has_sites |= run.has_sites

@@ -66,7 +66,8 @@ class AimedJobs:
         track.learn(_teachers(index))
         if track.table.runs >= WITHOUT_SITES and not track.table.has_sites:
             return job
-        return replace(job, test=aimed(job.test, track.first, track.table), blames=True)
+        test = aimed(job.test, track.first, track.table)
+        return replace(job, test=test, blames=True, unplaced=tuple(sorted(track.table.unplaced)))
 
     def tell(self, row: Row) -> None:
         """A job has ended."""

@@ -32,7 +32,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
     With `coverage`, its row has the arcs that the system's code took. A kept run that fails is shrunk for at most
     `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`. With `blames`, an
-    aimed run that fails is replaced by the simplest one that does so too.
+    aimed run that fails is replaced by the simplest one that does so too, unless its cause is among the `unplaced`.
     """
 
     number: int = 0
@@ -46,6 +46,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     shrink_seconds: float = 0.0
     wall_seconds: float | None = None
     blames: bool = False
+    unplaced: tuple[str, ...] = ()
 
     @property
     def alone(self) -> bool:
@@ -113,7 +114,7 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
 
     first = with_fitting_values(job.test, repeat)
     found = Blamed(first)
-    if first.found_by:
+    if first.found_by and cause(first) not in job.unplaced:
         with suppress(KeyboardInterrupt):  # The verdict holds.
             found = blame(first, repeat)
     result = found.result
@@ -125,6 +126,7 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
         sites,
         blamed=aim.blamed,
         needs_earlier_faults=bool(aim.blamed) and not aim.only,
+        unplaced=cause(result) if result.found_by and not aim.only else "",
         minds_idle=sites.minds_idle or found.minds_idle,
         minds_large_values=first.test.options != job.test.options,
     )

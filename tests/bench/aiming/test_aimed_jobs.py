@@ -121,3 +121,10 @@ def test_a_pass_says_which_operations_were_interrupted():
     first, *rows = (line.text.strip() for line in totals(tally))
     assert "1 of the 3 sites" in first
     assert rows == ["log: interrupted write; only seen remove", "new: only seen rename to snapshot"]
+
+
+def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
+    plan, jobs = Plan(tests=(JOB,)), AimedJobs([JOB], tmp_path)
+    first = jobs.aimed(plan.job(0))
+    jobs.tell(replace(without_result(first, "invalid", ""), sites=RunSites(unplaced="set: lost", has_sites=True)))
+    assert (first.unplaced, jobs.aimed(plan.job(2)).unplaced) == ((), ("set: lost",))
