@@ -17,7 +17,6 @@ from splitbrain.histories.event import Completion, Event
 from splitbrain.histories.history import History
 from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
 from splitbrain.systems.database import READS, Database
-from splitbrain.systems.groups import is_application
 from splitbrain.systems.system import System
 
 from ..definition.catalogue import is_users
@@ -70,7 +69,7 @@ def warm_up(test: Test, system: System, workload: Workload, calls: Calls, promis
         stated = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
     patience = max(stated or FIRST_SUCCESS, promised or 0, test.timeout)
     if is_users(test.workload):
-        return FirstSuccess(calls.faults, test.timeout, patience, is_application(system.database))
+        return FirstSuccess(calls.faults, test.timeout, patience, system.fault_model.application)
     if not calls.probes:
         return None
     return EachKind(test, workload, calls.probes, promised, patience, stated or OTHER_KINDS)
