@@ -21,6 +21,7 @@ from splitbrain.reports.record import RunRecord
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.support.interrupts import PRESSES
 
+from .definition.test import run_id
 from .directories.directory import HISTORY, REPORT, RESULTS, Recorded, Results, RunDirectory
 from .directories.names import CALLS, COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
 from .driving.replay_command import replay_command
@@ -48,8 +49,13 @@ def write_finished(
     place.journal.close()
     place.write_bytes(HISTORY, [jsonl.write(history)])
     place.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
-    place.write(REPORT, render(record, history, verdicts))
+    place.write(REPORT, render(record, history, verdicts, run_id=_to_shrink(recorded)))
     return place.path
+
+
+def _to_shrink(recorded: Recorded) -> str:
+    """The id with which the report offers to shrink the run; "" for a run that shrinking has made."""
+    return "" if recorded.test.requests else run_id(recorded.test)
 
 
 class Keeper:
@@ -157,7 +163,8 @@ class Keeper:
             from splitbrain.reports.page import render  # Most runs of a series are not kept, and do without Jinja.
 
             compressed = world.trace.compressed
-            self._write(lambda place: place.write(REPORT, render(record, played.history, judged.verdicts, servers)))
+            page = render(record, played.history, judged.verdicts, servers, run_id=_to_shrink(self._recorded()))
+            self._write(lambda place: place.write(REPORT, page))
             self._write(lambda place: place.write_lines(FAULTS, rows))
             if servers is not None:
                 self._write(lambda place: place.write_lines(SERVERS, [servers]))

@@ -56,8 +56,14 @@ def commonest_errors(operations: Sequence[Operation]) -> str:
     return named and ERRORS + named
 
 
+def rounded_wait(error: str) -> str:
+    """The error, with the time for which the client has waited in three digits: `no answer within 0.255 s`."""
+    found = re.fullmatch(r"no answer within (\d{1,3}\.\d+) s", error)
+    return f"no answer within {float(found[1]):.3g} s" if found else error
+
+
 def _short(error: str) -> str:
-    words = " ".join(error.split())
+    words = " ".join(rounded_wait(error).split())
     return words if len(words) <= LONGEST else f"{words[: LONGEST - 1]}…"
 
 

@@ -49,6 +49,7 @@ class Evidence:
     `anomaly` is the name of the pattern ("stale read", "value nobody wrote", …), `culprit` the index of the operation
     at which a reader should look first, `states` what the state can have been just before it returned, in words, given
     these operations, and `answers` what it could have answered, given all other answers: empty if not verified.
+    `formerly` is the less exact name that earlier versions gave to this anomaly; "" if they gave the same.
 
     Of transactions, the checker itself says what is wrong, in `sentences`, the first of which sums it up. They call the
     operations T1, T2, … in their order here. `cycle` says why each comes before the next, the last before the first.
@@ -67,6 +68,7 @@ class Evidence:
     answers: tuple[str, ...] = ()
     sentences: tuple[str, ...] = ()
     cycle: tuple[Dependency, ...] = ()
+    formerly: str = ""
 
     def __repr__(self) -> str:
         """What is wrong, and which operations show it, in a line."""

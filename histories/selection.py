@@ -31,6 +31,13 @@ def on_keys(history: History, keys: Collection[Value]) -> Mapping[Value, list[Op
     return found
 
 
+def given(history: History, value: Value) -> tuple[Operation, ...]:
+    """The operations on any key whose input is the value, or a list with it."""
+    inputs = {number: history.columns.values[number] for number in distinct(history.columns.input)}
+    numbers = {number for number, it in inputs.items() if it == value or (isinstance(it, tuple) and value in it)}
+    return history.at(rows_with(history.columns.input, numbers))
+
+
 def _numbers(history: History, keys: Iterable[Value]) -> Set[int]:
     wanted = {*keys}
     return {number for number in distinct(history.columns.key) if history.columns.values[number] in wanted}

@@ -25,13 +25,18 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "an answer to another request, torn or corrupted data, a value that comes back as another type, "
         "or one that was there before the test",
     ),
+    "value of another key": (
+        "A value was found that no operation writes to this key, but that had been written to one other key.",
+        "two keys that the server or the adapter maps to one place, or an answer to another request",
+    ),
     "read before its write": (
         "A value was found before the only operation that writes it was called.",
         "an answer to another request, or a recorder that mixes up times",
     ),
     "refused, yet visible": (
-        "The system said that an operation had not taken effect, but its effect was found.",
-        "a timeout reported as a failure, or a retry that finds the first attempt done",
+        "The system said that an operation had not taken effect, but its effect was found, or explains a wrong answer.",
+        "a timeout reported as a failure, a leader that steps down and refuses requests that are in its log already, "
+        "or a retry that finds the first attempt done",
     ),
     "two successful compare-and-sets of one value": (
         "Two clients both replaced the same value, which was written once.",

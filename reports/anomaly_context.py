@@ -31,6 +31,10 @@ class Case:
     answers: tuple[str, ...] = ()
     has_tags: bool = False
     """Whether the model is an object store, whose gets answer more than the written value."""
+    refusals: tuple[Operation, ...] = ()
+    """The refused writes of a register, each of which would explain the culprit's answer."""
+    elsewhere: Operation | None = None
+    """The write of the culprit's value to another key."""
 
     def observers(self) -> tuple[Operation, ...]:
         """The evidence's operations that observed a value, the culprit first, then the last ones called."""

@@ -67,6 +67,26 @@ def _refused_yet_visible(case: Case) -> Iterator[str]:
                 yield f"{found}, although every operation that {verb} was refused"
 
 
+def _explained_by_refusal(case: Case) -> Iterator[str]:
+    if case.culprit is not None and len(case.refusals) == 1:
+        (write,) = case.refusals
+        yield (
+            f"{_did(case, case.culprit)}, which fits if {_whose(write, case.culprit)} took effect, "
+            f"although it was refused{_at(case, write)}"
+        )
+
+
+def _of_another_key(case: Case) -> Iterator[str]:
+    write, seen = case.elsewhere, None if case.culprit is None else shown(case.culprit)
+    if case.culprit is not None and write is not None and seen is not None:
+        value = show(seen.value, 40)
+        yield (
+            f"{_did(case, case.culprit)}, but no operation writes {value}{_of_key(case, ' to ')}: "
+            f"process {write.process} {'wrote' if write.outcome == 'ok' else 'tried to write'} {value} "
+            f"to {name(write.key)}{_at(case, write)}"
+        )
+
+
 def _read_before_write(case: Case) -> Iterator[str]:
     for reader, found, verb, tried in _finds(case):
         attempts = [attempt for attempt in tried if not refused(attempt)] or tried
@@ -213,7 +233,8 @@ not among them: only the checker knows the initial value."""
 
 SENTENCES: Final[dict[str, tuple[Finder, ...]]] = {
     "value nobody wrote": (_another_type, _never_written),
-    "refused, yet visible": (_refused_yet_visible,),
+    "refused, yet visible": (_refused_yet_visible, _explained_by_refusal),
+    "value of another key": (_of_another_key,),
     "read before its write": (_read_before_write,),
     "stale read": (_overwritten, _seen_replaced, _lost_append, objects.element_missing),
     "lost element": (objects.element_missing, objects.overtaken),

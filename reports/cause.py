@@ -67,6 +67,16 @@ def cause(result: Graded) -> str:
     return f"liveness: {alike(_first(record.liveness.sentence))}"
 
 
+def cause_formerly(result: Graded) -> str:
+    """The cause with the less exact name that earlier versions gave to its anomaly; "" if they gave the same."""
+    now = cause(result)
+    for verdict in result.verdicts:
+        for evidence in verdict.evidence[:1]:
+            if evidence.formerly and now == _of_clients(verdict):
+                return f"{verdict.checker}: {evidence.formerly}{_shown_by(evidence)}"
+    return ""
+
+
 def name_of(cause: str, found_by: Sequence[str]) -> str:
     """The short name of a cause: its invariant, its anomaly, or its exception. `found_by` is that of the run.
 

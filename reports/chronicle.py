@@ -15,7 +15,7 @@ from .clients import client_names
 from .faults import active, fault_sentence, spans
 from .judged_run import JudgedRun
 from .server_record import Entry, LogLine
-from .words import answer, clipped, counted, keyed_request, plain
+from .words import answer, clipped, counted, error_of, keyed_request, plain
 
 T = TypeVar("T")
 
@@ -91,7 +91,7 @@ def _operations(run: JudgedRun, time: int, most: int) -> Iterator[Entry]:
         mark = "evidence" if each.index in evidence else ""
         yield Entry(each.invoked, "invoke", client, f"begins {request}", server=server, mark=mark)
         if each.completed is not None:
-            result = f"ends {request}: {answer(each, 80)}" + (f" ({clipped(each.error, 80)})" if each.error else "")
+            result = f"ends {request}: {answer(each, 80)}" + (f" ({error_of(each, 80)})" if each.error else "")
             mark = "violation" if run.culprit and each.index == run.culprit.index else mark
             yield Entry(each.completed, "complete", client, result, server=server, mark=mark)
 

@@ -6,10 +6,12 @@ general one is used.
 
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from splitbrain.checkers.linearizability.evidence.other_keys import ANOTHER_KEY, write_to_another_key
+from splitbrain.checkers.models.model import UNNAMED
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
@@ -20,10 +22,11 @@ from .anomaly_context import Case
 from .anomaly_sentences import headline
 from .clients import client_names, renamed
 from .cycles import cycle_svg
-from .faults import Span, active, in_words, spans
-from .implied_values import READS, WRITERS
+from .faults import Span, active, in_words, series_in_words, spans
+from .implied_values import READS, WRITERS, given, refused
+from .implied_values import shown as shown_by
 from .times import TimeFormat, format_of
-from .words import answer, keyed_request, name, plain, request, show
+from .words import answer, error_of, keyed_request, name, request, show
 
 MOST_ROWS: Final = 40
 """How many operations of one piece of evidence are shown."""
@@ -36,6 +39,9 @@ SMALL: Final = 2_000
 
 FEW: Final = 2
 """Up to how many faults of one family are named one by one."""
+
+ALLOWED: Final = "its value would have been a right answer"
+"""The remark on a write that is shown only for this reason."""
 
 _NUMBERED: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\boperations? ([0-9]{1,18}(?:, [0-9]{1,18})*)')
 """Matches quoted values too, so that nothing in them is taken for the number of an operation."""
@@ -126,8 +132,9 @@ def explanations(verdict: Verdict, history: History, origin: int | None = None) 
         if evidence.sentences:
             words = _told(evidence, faults, clock)
         else:
-            words = _explanation(evidence, scope, faults, clock, has_tags=has_tags)
-        names = client_names(history.operations if len(history) < SMALL else scope, history.labels)
+            words = _explanation(evidence, history, scope, faults, clock, has_tags=has_tags)
+        concerned = (*scope, *filter(None, [_elsewhere(evidence, history)]))
+        names = client_names(history.operations if len(history) < SMALL else concerned, history.labels)
         found.append(_with_clients(words, names))
     return tuple(found)
 
@@ -148,7 +155,7 @@ def named_rows(verdict: Verdict, history: History, origin: int | None = None) ->
             request=keyed_request(each, 40),
             answer=answer(each, 40),
             time=clock.between(each.invoked, each.completed),
-            remark=plain(each.error or "", 80),
+            remark=error_of(each, 80),
             culprit=False,
         )
         for each in operations
@@ -177,6 +184,7 @@ def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
     """The operations on the key; on a register, which may have millions, those on the values in the evidence."""
     if history.columns.functions <= READS | WRITERS | {"cas"} and history.is_whole:
         values = {value for each in evidence.operations for value in (each.input, each.output)}
+        values |= {text.strip('"') for text in evidence.answers}
         return concerning(history, evidence.key, values, [each.index for each in evidence.operations])
     return history.by_key().get(evidence.key) or history.operations
 
@@ -208,16 +216,27 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) 
 
 
 def _explanation(
-    evidence: Evidence, scope: Sequence[Operation], faults: Sequence[Span] | None, clock: TimeFormat, *, has_tags: bool
+    evidence: Evidence,
+    history: History,
+    scope: Sequence[Operation],
+    faults: Sequence[Span] | None,
+    clock: TimeFormat,
+    *,
+    has_tags: bool,
 ) -> Explanation:
     # The evidence may hold widened copies; people are shown the operations as they were recorded.
     recorded = {operation.index: operation for operation in scope}
     operations = sorted((recorded.get(o.index, o) for o in evidence.operations), key=lambda o: o.call)
     culprit = next((operation for operation in operations if operation.index == evidence.culprit), None)
+    shown, elsewhere = around(operations, evidence.culprit, MOST_ROWS), _elsewhere(evidence, history)
+    refusals = _refusals(evidence, operations)
+    remarks = dict.fromkeys(_allowed_writes(evidence, scope), ALLOWED)
+    remarks |= {elsewhere: f"to another key, {name(elsewhere.key)}"} if elsewhere else {}
+    remarks |= dict.fromkeys(refusals, "would explain the answer if it took effect")
+    listed = sorted({each.index: each for each in (*operations[shown], *remarks)}.values(), key=lambda o: o.call)
     # A sentence names completions only; the rows show invocations too, which may need more digits to tell apart.
     answered = {operation.completed for operation in operations if operation.completed is not None}
-    sentence, rows = clock.apart(answered), clock.apart(answered | {each.invoked for each in operations})
-    shown = around(operations, evidence.culprit, MOST_ROWS)
+    sentence, fine = clock.apart(answered), clock.apart(answered | {each.invoked for each in operations})
     constraints = len(evidence.constraints)
     case = Case(
         evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, sentence, evidence.answers
@@ -225,8 +244,8 @@ def _explanation(
     return Explanation(
         anomaly=evidence.anomaly,
         key=name(evidence.key),
-        headline=headline(replace(case, has_tags=has_tags)),
-        rows=tuple(_row(operation, evidence, rows) for operation in operations[shown]),
+        headline=headline(replace(case, has_tags=has_tags, refusals=refusals, elsewhere=elsewhere)),
+        rows=tuple(_row(each, evidence, fine, remark=remarks.get(each, "")) for each in listed),
         omitted=shown.start,
         later=max(0, len(operations) - shown.stop),
         faults=_faults_in_words(operations, faults, clock),
@@ -234,9 +253,35 @@ def _explanation(
     )
 
 
-def _row(operation: Operation, evidence: Evidence, clock: TimeFormat, width: int = 40) -> OperationRow:
+def _elsewhere(evidence: Evidence, history: History) -> Operation | None:
+    return write_to_another_key(history, evidence) if evidence.anomaly == ANOTHER_KEY else None
+
+
+def _refusals(evidence: Evidence, operations: Sequence[Operation]) -> tuple[Operation, ...]:
+    """The refused writes that the checker has added to evidence without a pattern, because they would explain it."""
+    if UNNAMED not in (evidence.anomaly, evidence.formerly):
+        return ()
+    return tuple(each for each in operations if each.index in evidence.context and each.outcome == "fail")
+
+
+def _allowed_writes(evidence: Evidence, scope: Sequence[Operation]) -> Iterator[Operation]:
+    """For each value that a read had to return and that the evidence does not show, the last write of it."""
+    culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
+    if culprit is None or culprit.f not in READS:
+        return
+    values = (value for each in evidence.operations for value in (given(each), shown_by(each)) if value)
+    unseen = set(evidence.answers) - {show(each.value) for each in values}
+    writes = (each for each in scope if not refused(each) and not culprit.precedes(each))
+    yield from {text: each for each in writes if (it := given(each)) and (text := show(it.value)) in unseen}.values()
+
+
+def _row(
+    operation: Operation, evidence: Evidence, clock: TimeFormat, width: int = 40, remark: str = ""
+) -> OperationRow:
     remarks = []
-    if operation.index in evidence.context:
+    if remark:
+        remarks.append(remark)
+    elif operation.index in evidence.context:
         remarks.append("shown as context")
     elif operation.outcome == "info":
         remarks.append("may have happened at any later time, or never")
@@ -246,7 +291,7 @@ def _row(operation: Operation, evidence: Evidence, clock: TimeFormat, width: int
         only = ", ".join(show(element, 20) for element in evidence.elements or ())
         remarks.append(f"only {only} matters here" if only else "only the state after it matters here")
     if operation.error:
-        remarks.append(plain(operation.error, 80))
+        remarks.append(error_of(operation, 80))
     return OperationRow(
         index=operation.index,
         client=f"process {operation.process}",
@@ -269,5 +314,6 @@ def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | N
         return f"No fault was active between {clock.at(first)} and {clock.at(last)}."
     families = Counter(fault.family for fault in during)
     told = [in_words(fault, clock) for fault in during if families[fault.family] <= FEW]
-    told += [f"{family} {times} times" for family, times in families.items() if times > FEW]
+    many = ([each for each in during if each.family == family] for family, times in families.items() if times > FEW)
+    told += [series_in_words(series, clock) for series in many]
     return f"Active meanwhile: {'; '.join(told)}."

@@ -1,7 +1,7 @@
 """The intervals in which faults were active, from the history."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -90,6 +90,14 @@ def in_words(fault: Span, clock: TimeFormat) -> str:
     return f"{' '.join(filter(None, (plain(fault.family), what)))} ({clock.between(fault.start, fault.stop)})"
 
 
+def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
+    """Several faults of one family, as in `kill on s1 s3, 4 times (0.500–6.000 s)`."""
+    stops = [each.stop for each in faults if each.stop is not None]
+    times = clock.between(min(each.start for each in faults), max(stops) if len(stops) == len(faults) else None)
+    targets = plain(" ".join(sorted({name for each in faults for name in each.targets})), 60)
+    return f"{plain(faults[0].family)}{targets and f' on {targets}'}, {len(faults)} times ({times})"
+
+
 def fault_sentence(family: str, targets: str) -> str:
     """The start of a fault as a sentence, such as `The network splits: s1 | s2 s3`."""
     if targets.startswith(NO_TARGET):
@@ -97,6 +105,8 @@ def fault_sentence(family: str, targets: str) -> str:
     if lost := LOST_CHANGES.search(targets):
         killed = fault_sentence(family, targets[: lost.start()])
         loses = "will lose" if family == "power" else "loses"
+        if " " in targets[: lost.start()].partition(f" {BETWEEN_WRITES}")[0]:
+            return f"{killed}, and their disks {loses.removesuffix('s')} unsynced changes of {plain(lost[1], 240)}"
         return f"{killed}, and the disk {loses} unsynced changes of {plain(lost[1], 240)}"
     if damage := DAMAGE.search(targets):
         return f"{fault_sentence(family, targets[: damage.start()])}, and a file is damaged: {plain(damage[1], 240)}"

@@ -12,12 +12,13 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.fault import Effect
+from splitbrain.support.units import SECOND
 
 from .anomalies import usual_causes
 from .charts import charts
 from .chronicle import chronicle
 from .clients import client_names, names_in_file, renamed
-from .explain import Explanation, around, explanations
+from .explain import ALLOWED, Explanation, around, explanations
 from .fault_phase import under_faults
 from .faults import Span, spans
 from .judged_run import JudgedRun, reduction
@@ -25,6 +26,7 @@ from .latency import counts
 from .picture import picture_of
 from .record import Grade, Liveness, RunRecord
 from .server_record import ServerRecord
+from .story.event_sentences import listed
 from .story.sketch import sketch, sketch_of_unserved
 from .templating import render_template
 from .timeline import Axis, timeline
@@ -74,10 +76,12 @@ def render(
     verdicts: Sequence[Verdict],
     servers: ServerRecord | None = None,
     smallest: JudgedRun | None = None,
+    run_id: str = "",
 ) -> str:
     """The whole report as HTML. Nothing in it depends on when or where it was made.
 
-    If the run was shrunk, the sentence and the picture at the top are those of the `smallest` run.
+    If the run was shrunk, the sentence and the picture at the top are those of the `smallest` run. With a `run_id`,
+    the page has the command that shrinks the run. A browser puts the folder of the page in the place of the id.
     """
     run = JudgedRun(record, history, verdicts, servers)
     evidence = [each for verdict in verdicts for each in verdict.evidence]
@@ -94,11 +98,13 @@ def render(
         **_top(smallest or run),
         reduction="" if smallest is None else reduction(smallest.size, run.size),
         record=record if smallest is None else record.before_shrinking(),
+        run_id=run_id,
         verdicts=verdicts,
         explanations=explained,
         more_evidence=len(evidence) - len(explained),
         operations=len(history),
         whole=_stretch(run, axis, history.operations, next(iter(evidence), None)),
+        zoomed=_zoomed(run, axis, next(iter(evidence), None)),
         leaders=sorted(leaders, key=lambda span: span.start),
         **_chronicle(smallest or run),
         has_events=bool(servers and servers.events),
@@ -167,7 +173,8 @@ def _top(run: JudgedRun) -> dict[str, object]:
             if shown is None and violation is not None and evidence.culprit == violation.operation:
                 (shown,) = explanations(replace(verdict, evidence=(evidence,)), run.history, origin)
                 nearby = _around(run, evidence)
-    picture = picture_of(story, violation, spans(run.history.nemesis), names_in_file(run.history.labels).values())
+    clients, servers = names_in_file(run.history.labels).values(), run.servers.names if run.servers else ()
+    picture = picture_of(story, violation, spans(run.history.nemesis), clients, servers)
     values = {"violation": violation, "story": story, "picture": picture, "shown": shown, "around": nearby}
     return {
         **values,
@@ -191,6 +198,9 @@ def _remark(run: JudgedRun, violation: Violation, shown: Explanation | None) -> 
     """The sentences below the title: the right answer and the usual causes, or who found the violation."""
     if shown is not None:
         first = f"{run.record.sentence[:1].upper()}{run.record.sentence[1:]}." if shown.steps else violation.expected
+        writes = [f"{row.request} by {row.client} ({row.time})" for row in shown.rows if row.remark.startswith(ALLOWED)]
+        if writes and first:
+            first = f"{first.removesuffix('.')}: there {'was' if len(writes) == 1 else 'were'} also {listed(writes)}."
         return f"{first} {usual_causes(shown.anomaly)}"
     if violation.found_by == HANDOUT:
         return "The solution does not meet a demand of the handout."
@@ -214,6 +224,22 @@ def _around(run: JudgedRun, evidence: Evidence) -> Stretch:
     return replace(_stretch(run, axis, operations, evidence, cycle=bool(evidence.cycle)), earlier=earlier)
 
 
+def _zoomed(run: JudgedRun, whole: Axis, evidence: Evidence | None) -> Stretch | None:
+    """The operations on all keys shortly before and after the violation; None if that is most of the run."""
+    at, length = run.violated_at, whole.last - whole.first
+    if at is None or not has_durations(run.history):
+        return None
+    contradicts = run.violation and run.violation.contradicts
+    missed = next((each for each in (evidence.operations if evidence else ()) if each.index == contradicts), None)
+    begun = min((each.invoked for each in (missed, run.culprit) if each is not None), default=at)
+    margin = max((at - begun) // 2, min(length // 40, SECOND))
+    axis = replace(whole, first=max(whole.first, begun - margin), last=min(whole.last, at + margin))
+    if not 0 < 2 * (axis.last - axis.first) <= length:
+        return None
+    during = (each for each in run.history.operations if each.invoked <= axis.last)
+    return _stretch(run, axis, [each for each in during if (each.completed or each.invoked) >= axis.first], evidence)
+
+
 def _stretch(
     run: JudgedRun, axis: Axis, operations: Sequence[Operation], evidence: Evidence | None, *, cycle: bool = False
 ) -> Stretch:
@@ -221,10 +247,10 @@ def _stretch(
     names = client_names(run.history.operations, run.history.labels)
     proof = {each.index: f"T{n} " * cycle for n, each in enumerate(evidence.operations if evidence else (), 1)}
     end = max([MOST_OPERATIONS, *(place for place, each in enumerate(operations, 1) if each.index in proof)])
-    listed = operations[around(operations[:end], evidence.culprit if evidence else None, MOST_OPERATIONS)]
+    rows = operations[around(operations[:end], evidence.culprit if evidence else None, MOST_OPERATIONS)]
     drawn = timeline(axis, operations, names, spans(run.history.nemesis), run.servers, evidence, cycle=cycle)
     servers = run.servers.asked if run.servers else {}
-    return Stretch(drawn, listed, len(operations) - len(listed), proof, names, servers, axis.clock)
+    return Stretch(drawn, rows, len(operations) - len(rows), proof, names, servers, axis.clock)
 
 
 def _end(evidence: Evidence) -> int:

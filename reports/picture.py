@@ -21,6 +21,9 @@ HEIGHT, ROW, LINE, PADDING = 620, 28, 19, 11
 COLUMNS: Final = 60
 """Number of characters that fit on a line of a sentence, in a wide font."""
 
+MOST_LANES: Final = 10
+"""Servers without a step get lanes only up to this number of lanes."""
+
 _CLIENT: Final = re.compile(r"c\d+|process -?\d+|admin")
 _SIDES: Final = re.compile(r"([^|,;→(]+) \| ([^|,;→(]+)(?:\(.*\))?")
 
@@ -37,6 +40,7 @@ class Row:
 
     `cells` has the CSS classes of each lane in this row. `tie` is the part of the red line that joins the two
     contradicting answers (`top`, `middle`, `bottom`, `alone` or ""), and `claim` the text beside it.
+    The label stands at `label_at`: an answer at the server that gave it, the wrong event at its node, others halfway.
     """
 
     mark: Mark
@@ -46,10 +50,7 @@ class Row:
     wrong: bool
     tie: str
     claim: str
-
-    @property
-    def middle(self) -> float:
-        return round((self.start + self.end) / 2, 1)
+    label_at: float
 
 
 @dataclass(frozen=True)
@@ -79,9 +80,16 @@ class Picture:
 
 
 def picture_of(
-    story: Story | None, violation: Violation | None, faults: Sequence[Span] = (), clients: Collection[str] = ()
+    story: Story | None,
+    violation: Violation | None,
+    faults: Sequence[Span] = (),
+    clients: Collection[str] = (),
+    servers: Collection[str] = (),
 ) -> Picture | None:
-    """The picture; None if the story has nothing to draw. `clients` are the names that a file has for its clients."""
+    """The picture; None if the story has nothing to draw. `clients` are the names that a file has for its clients.
+
+    Each of the `servers` gets a lane, also if no step is about it, as far as there is room.
+    """
     if story is None or violation is None or not any(each.marks for each in story.sentences):
         return None
     sentences = _fitted(dict(enumerate(story.sentences, 1)), violation)
@@ -89,9 +97,10 @@ def picture_of(
     marks = [mark for _, mark in placed]
     events = [mark for mark in marks if mark.kind != "fault"]
     named = {name for mark in events for name in (mark.node, mark.sender) if name}
+    named |= {mark.node for mark in marks if mark.node in servers}
+    named |= set(servers) if len(named.union(servers)) <= MOST_LANES else set()
     lanes = tuple(sorted((Lane(name, name in clients or bool(_CLIENT.fullmatch(name))) for name in named), key=_order))
-    names = [lane.name for lane in lanes]
-    rows = list(_rows(marks, names, violation, faults))
+    rows = list(_rows(marks, lanes, violation, faults))
     blocks = (
         Block(number, sentence, tuple(row for (at, _), row in zip(placed, rows, strict=True) if at == number))
         for number, sentence in sentences.items()
@@ -136,7 +145,8 @@ def _in_order(sentences: dict[int, Sentence]) -> list[tuple[int, Mark]]:
     return sorted(placed, key=lambda pair: pair[0])
 
 
-def _rows(marks: Sequence[Mark], names: Sequence[str], violation: Violation, faults: Sequence[Span]) -> Iterator[Row]:
+def _rows(marks: Sequence[Mark], lanes: Sequence[Lane], violation: Violation, faults: Sequence[Span]) -> Iterator[Row]:
+    names, clients = [lane.name for lane in lanes], {lane.name for lane in lanes if lane.is_client}
     centres = {name: round(100 * (place + 0.5) / len(names), 1) for place, name in enumerate(names)}
     operations: dict[int | None, list[int]] = {}
     for place, mark in enumerate(marks):
@@ -163,7 +173,10 @@ def _rows(marks: Sequence[Mark], names: Sequence[str], violation: Violation, fau
         claim = clipped(claims.get(place, ""), 44)
         if mark.kind == "fault" and mark.node not in centres:
             mark = replace(mark, node="")
-        yield Row(mark, centres.get(mark.sender, end), end, cells, place == wrong, ties.get(place, ""), claim)
+        start = centres.get(mark.sender, end)
+        is_answer = mark.node in clients and (mark.operation is not None or place == wrong)
+        label_at = start if is_answer else end if place == wrong else round((start + end) / 2, 1)
+        yield Row(mark, start, end, cells, place == wrong, ties.get(place, ""), claim, label_at)
 
 
 def _first_row(marks: Sequence[Mark], request: int) -> int:

@@ -53,7 +53,8 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     `asked` has the server to which each operation was sent, by the number of the operation; where a client may try
     several servers, the one whose message completed the operation. A server has no span in
     `roles` while it does not answer. `logs` has the lines written during the run, in the order of their times.
-    `events` are those that the servers wrote beside their assertions, in the same order.
+    `events` are those that the servers wrote beside their assertions, in the same order. `unconfirmed` are the
+    numbers of the reads that were answered sooner than the faults let their server ask a majority.
     """
 
     format: int = 1
@@ -64,6 +65,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     events: tuple[LogLine, ...] = ()
     excerpt: tuple[Entry, ...] = ()
     """The traffic around the violation, in a run of simulated servers."""
+    unconfirmed: tuple[int, ...] = ()
 
 
 def role_spans(reports: Iterable[tuple[int, str, str]], end: int) -> tuple[RoleSpan, ...]:

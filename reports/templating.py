@@ -16,7 +16,7 @@ from jinja2.bccache import Bucket
 from markupsafe import Markup
 
 from .summary import TONES
-from .words import answer, clipped, counted, duration, keyed_request, plain
+from .words import answer, clipped, counted, duration, error_of, keyed_request, plain
 
 HERE: Final = Path(__file__).parent
 
@@ -65,7 +65,7 @@ def _environment() -> Environment:
     )
     made.filters.update(answer=answer, clipped=clipped, counted=counted, duration=duration, request=keyed_request)
     made.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
-    made.filters.update(with_answer=_with_answer, with_code=_with_code)
+    made.filters.update(with_answer=_with_answer, with_code=_with_code, error=error_of)
     return made
 
 

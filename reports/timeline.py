@@ -19,6 +19,7 @@ from splitbrain.nemesis.cluster import PRIMARY_ROLES
 
 from .faults import Span, active
 from .server_record import ServerRecord
+from .story.roles import leading_role
 from .times import TimeFormat
 from .words import answer, clipped, keyed_request, label
 
@@ -96,7 +97,8 @@ def timeline(
     bars: defaultdict[tuple[int, str], set[tuple[int, int]]] = defaultdict(set)
     for each in operations:
         bars[rows[names[each.process]], each.outcome].add((axis.x(each.invoked), axis.x(each.completed)))
-    for title, css_class, start, stop in _backdrop(axis, faults, servers):
+    backdrop = sorted(_backdrop(axis, faults, servers), key=lambda bar: (bar[1] == "fault", bar[0]))
+    for title, css_class, start, stop in backdrop:
         if title not in titles:
             titles.append(title)
         bars[titles.index(title), css_class].add((axis.x(start), axis.x(stop)))
@@ -137,10 +139,15 @@ def _backdrop(
     axis: Axis, faults: Sequence[Span], servers: ServerRecord | None
 ) -> Iterator[tuple[str, str, int, int | None]]:
     """The bars below the clients: the title of the row, the CSS class, the start and the end."""
-    for span in sorted(() if servers is None else servers.roles, key=lambda span: span.server):
+    for span in () if servers is None else servers.roles:
         if span.start <= axis.last and span.end >= axis.first:
             yield span.server, "leads" if span.role in PRIMARY_ROLES else "follows", span.start, span.end
-    for fault in sorted(active(faults, axis.first, axis.last), key=lambda fault: fault.family):
+    during = active(faults, axis.first, axis.last)
+    for pause in (each for each in during if each.family == "pause"):
+        for name in (name for name in pause.targets if servers and name in servers.names):
+            css_class = "paused leads" if leading_role(servers, name, pause.start) else "paused"
+            yield name, css_class, pause.start, pause.stop
+    for fault in during:
         yield fault.family, "fault", fault.start, fault.stop
 
 

@@ -1,14 +1,19 @@
 """Values, durations and operations in words, the same in the terminal, on the page and in evidence."""
 
+import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from splitbrain.checkers.stats import rounded_wait
 from splitbrain.histories.operation import Operation, Value
 
 from .implied_values import READS, WRITERS
 
 SHOWN: Final = 4
 """How many of the last elements are shown of a long list that a transaction has read."""
+
+NO_CONNECTION: Final = "no connection"
+"""The error of an operation begins with these words if its client could not connect."""
 
 
 def duration(nanoseconds: float | None) -> str:
@@ -160,10 +165,10 @@ def noun(operation: Operation, limit: int = 60) -> str:
 
 def answer(operation: Operation, limit: int = 60) -> str:
     """What came back: a value, `done`, `refused`, `found another value` or `no answer`."""
-    if operation.outcome == "info":
+    if operation.outcome == "info" or is_timed_out(operation):
         return "no answer"
     if operation.outcome == "fail":
-        return "refused"
+        return NO_CONNECTION if (operation.error or "").startswith(NO_CONNECTION) else "refused"
     if operation.f == "txn" and _steps(operation.output):
         found = (f"{key} = {value}" for f, key, value in _steps(operation.output) if f in ("read", "scan"))
         return plain(", ".join(found) or "done", limit)
@@ -174,6 +179,18 @@ def answer(operation: Operation, limit: int = 60) -> str:
     if operation.output is None and operation.f not in (*READS, "dequeue", "pop"):
         return "done"
     return show(operation.output, limit)
+
+
+def is_timed_out(operation: Operation) -> bool:
+    """Whether the client gave up waiting. A read is then recorded as `fail`, although no server has refused it."""
+    if operation.outcome == "ok" or (operation.outcome == "fail" and operation.f not in READS):
+        return False
+    return bool(re.match(r"(?i)(\w*timeout\w*: )?(\w+ )?timed out|\w*timeout\w*$|no answer", operation.error or ""))
+
+
+def error_of(operation: Operation, limit: int = 200) -> str:
+    """The error of an operation, safe to print; "" if it has none. The time for which a client waited is rounded."""
+    return plain(rounded_wait(operation.error or ""), limit)
 
 
 def variant(bug: str | None, options: Iterable[tuple[str, str]]) -> str:

@@ -97,18 +97,20 @@ class Explanation:
 
     @property
     def suspects(self) -> list[Event]:
-        """The events whose code is to be read first: those that the story tells or marks."""
+        """The events whose code is to be read first: those that the story tells or marks, exceptions first."""
         story = self.story
         if story is None:
             return []
         positions = {*story.look_at, *(each.position for each in story.sentences)}
-        return [event for event in story.events if event.position in positions and event.code]
+        events = (event for event in story.events if event.position in positions and event.code)
+        return sorted(events, key=lambda event: event.position not in story.raised)
 
     def _last_event(self) -> Event | None:
         story = self.story
         if story is None or not story.look_at:
             return None
-        return next((event for event in story.events if event.position == story.look_at[0]), None)
+        last = next((position for position in story.look_at if position not in story.raised), None)
+        return next((event for event in story.events if event.position == last), None)
 
 
 def explanation_of(row: Row, directory: Path | None) -> Explanation:

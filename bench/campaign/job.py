@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError
-from splitbrain.reports.cause import alike, cause
+from splitbrain.reports.cause import alike, cause, cause_formerly
 from splitbrain.reports.sites import RunSites
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
@@ -181,6 +181,7 @@ def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
         without_result(job, record.grade, record.sentence),
         options=result.test.options,
         cause=cause(result),
+        formerly=cause_formerly(result),
         found_by=result.found_by,
         operations=len(result.history.operations),
         faults_hit=sum(effect.count > 0 for effect in record.effects),

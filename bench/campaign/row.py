@@ -40,7 +40,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     `tested` is None if the test came to no result, or was stored without it. `arcs` is None unless coverage
     was measured; a stored row has only those that no earlier row of its system has. `run_warnings` are the warnings
     that the run alone would have printed. `sites` are those of simulated servers. `plan` is that of an aimed run that
-    did not pass, because its seed alone does not repeat it.
+    did not pass, because its seed alone does not repeat it. `formerly` is the cause that earlier versions gave to
+    this run, if its anomaly has a more exact name now.
     """
 
     version: int = VERSION
@@ -72,6 +73,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     run_warnings: tuple[str, ...] = ()
     sites: RunSites | None = None
     plan: Plan | None = None
+    formerly: str = ""
 
     @property
     def exit_code(self) -> int:

@@ -161,7 +161,7 @@ class Tally:
         families = frozenset(row.tested.episodes if row.tested else ())
         first = symptom not in self.groups
         if first:
-            new = self._before is not None and not any(each in self._before for each in symptom.wordings)
+            new = self._before is not None and not any(each in self._before for each in _wordings(symptom, row))
             self.groups[symptom] = Group(symptom, new=new, known=self._is_known(symptom, row), families=families)
         group = self.groups[symptom]
         group.count += 1
@@ -246,9 +246,15 @@ class Tally:
 
     def _is_known(self, symptom: Symptom, row: Row) -> bool:
         """Whether a pattern matches the name or a wording of the symptom, with or without its system."""
-        causes = (name_of(row.cause, row.found_by), *(each.cause for each in symptom.wordings))
+        short = (name_of(cause, row.found_by) for cause in (row.cause, row.formerly) if cause)
+        causes = (*short, *(each.cause for each in _wordings(symptom, row)))
         names = (*causes, *(f"{row.system}: {cause}" for cause in causes))
         return any(_is(name, pattern) for name in names for pattern in self._known)
+
+
+def _wordings(symptom: Symptom, row: Row) -> tuple[Symptom, ...]:
+    """The wordings of a row's symptom, also with the former name of its anomaly."""
+    return (*symptom.wordings, *(symptom._replace(cause=row.formerly).wordings if row.formerly else ()))
 
 
 def _is(name: str, pattern: str) -> bool:

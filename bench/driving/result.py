@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.stats import ERRORS, commonest_errors
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.record import Crash, RunRecord
+from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.sites import place_sentence
 from splitbrain.systems.system import Deployment, System
 
@@ -20,6 +21,9 @@ from ..judging.objections import objection_to
 from ..judging.played import Played
 from ..judging.stages import Verdicts
 from .replay_command import again, command, facts
+
+SHOWN_READS = 4
+"""Maximum number of reads that a warning names."""
 
 
 def record_of(
@@ -60,7 +64,7 @@ def record_of(
         liveness=summary.liveness,
         event_log=played.world.trace.hash,
         clients=test.clients,
-        warnings=tuple(warnings),
+        warnings=(*warnings, *_unconfirmed_reads(played.world.servers, judged)),
         beyond=tuple(renamed(line, names) for line in beyond(judged.graded)),
         crashes=summary.crashes,
         waited=summary.waited,
@@ -121,3 +125,18 @@ def _excused(crashes: Sequence[Crash]) -> Iterator[str]:
         first = next(crash for crash in crashes if crash.node == node and crash.excuse)
         again = f" (the first of {count} times)" if count > 1 else ""
         yield f"after {first.excuse}, of which its fault model promises nothing, {first.sentence}{again}; see its log"
+
+
+def _unconfirmed_reads(servers: ServerRecord | None, judged: Verdicts) -> tuple[str, ...]:
+    """The warning on reads that no majority has confirmed. If such a read was wrong, the story tells that instead."""
+    wrong = {evidence.culprit for verdict in judged.verdicts for evidence in verdict.evidence[:1]}
+    if servers is None or not servers.unconfirmed or not wrong.isdisjoint(servers.unconfirmed):
+        return ()
+    count = len(servers.unconfirmed)
+    first = ", ".join(f"{read} at {servers.asked.get(read)}" for read in servers.unconfirmed[:SHOWN_READS])
+    more = f" and {count - SHOWN_READS:,} more" if count > SHOWN_READS else ""
+    advice = "" if wrong else "; try more seeds to see whether such a read can be stale"
+    return (
+        f"{count:,} {'read was' if count == 1 else 'reads were'} answered sooner than the faults let the server "
+        f"ask a majority, so no quorum confirmed the value: operation {first}{more}{advice}",
+    )

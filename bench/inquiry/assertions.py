@@ -6,7 +6,6 @@ from msgspec.structs import replace
 
 from splitbrain.reports.record import Finding
 from splitbrain.reports.story.causes import of_fault
-from splitbrain.reports.story.sketch import FAULTS
 from splitbrain.reports.story.story import MOST, Mark, Sentence, Story
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.words import clipped, keyed_request
@@ -14,7 +13,7 @@ from splitbrain.reports.words import clipped, keyed_request
 from ..judging.played import Played
 from .inquiry import UNTRIED, all_needed
 
-EVENTS, OPERATIONS = 3, 2
+EVENTS, OPERATIONS, FAULTS = 3, 2, 2
 """Maximum number of sentences of each kind."""
 
 

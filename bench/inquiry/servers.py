@@ -5,9 +5,12 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from splitbrain.histories.history import History
 from splitbrain.reports.server_record import RoleSpan, ServerRecord, role_spans
+from splitbrain.reports.story.contacts import Contacts
 from splitbrain.reports.story.steps import Step
 from splitbrain.reports.story.trace import HANDLED
+from splitbrain.reports.story.transfer import Transfer
 
 
 def servers_of(
@@ -30,6 +33,16 @@ def servers_of(
     reported = ((each.time, each.node, each.role) for each in steps if each.kind in (*HANDLED, "kill"))
     roles = role_spans(reported, steps[-1].time) if steps else tuple(_until_killed(span, kills) for span in noticed)
     return ServerRecord(names=tuple(names), asked=asked, roles=roles, logs=())
+
+
+def with_contacts(servers: ServerRecord, history: History, transfers: Iterable[Transfer]) -> ServerRecord:
+    """The record with the servers that the connections show, for operations whose adapter has not named one."""
+    unknown = [each for each in history.operations if each.index not in servers.asked]
+    if not unknown:
+        return servers
+    contacts = Contacts(servers.names, transfers)
+    found = {each.index: server for each in unknown if (server := contacts.server_of(each))}
+    return replace(servers, asked=dict(sorted((servers.asked | found).items())))
 
 
 def _until_killed(span: RoleSpan, kills: Iterable[tuple[str, int]]) -> RoleSpan:

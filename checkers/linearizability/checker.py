@@ -391,8 +391,10 @@ class _Linearizable(Struct, frozen=True):
         yield verdict
         for judgements in judged:
             from .evidence.confirm import when
+            from .evidence.other_keys import with_other_keys
 
             found = sorted((each.evidence for each in judgements if each.evidence is not None), key=when)[:REPORTED]
+            found = [with_other_keys(each, history) for each in found]
             yield replace(verdict, reason=_summary(judgements, found)[1], evidence=tuple(found))
 
 

@@ -1,4 +1,4 @@
-"""The steps that a story must not omit: faults, lost messages, kills, the last failover, and uncaught exceptions."""
+"""The steps that a story must not omit: faults, lost messages, kills, the last failover, and exceptions."""
 
 import re
 from collections import Counter
@@ -8,6 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Effect
@@ -42,6 +43,19 @@ def kills_before(narrator: Narrator, told: Sequence[Sentence]) -> Iterator[Sente
             yield told_at(kill, narrator.brief(kill))
 
 
+def exceptions(narrator: Narrator, operations: Sequence[Operation]) -> Iterator[Sentence]:
+    """For each operation, the first exception that arose in a server's code while it served it, caught or not."""
+    trace = narrator.trace
+    for operation in operations:
+        begun, route = trace.invoked(operation), trace.route(operation)
+        if begun is None or not route:
+            continue
+        caused = (step for step in trace.led_to(begun, route[-1].node) if step.position <= route[-1].position)
+        step = min((step for step in (*route, *caused) if step.errors), key=lambda step: step.position, default=None)
+        if step is not None:
+            yield told_at(step, f"While it serves {begun.node}, {step.node} raises {step.errors[0]}")
+
+
 def of_fault(time: int, family: str, targets: str, units: tuple[int, ...]) -> Sentence:
     """The sentence on the start of a fault."""
     text = fault_sentence(family, targets)
@@ -55,7 +69,8 @@ def with_again(faults: Iterable[Sentence]) -> Iterator[Sentence]:
     told = set()
     for each in faults:
         what, colon, targets = each.text.partition(":")
-        yield replace(each, text=f"{what} again{colon}{targets}") if each.text in told else each
+        is_repeat = each.text in told and not each.node and not re.search(r"again$|, and ", what)
+        yield replace(each, text=f"{what} again{colon}{targets}") if is_repeat else each
         told.add(each.text)
 
 

@@ -1,7 +1,7 @@
 """Completes the outline of a story with state changes, faults, the relevant events and the marks of its picture."""
 
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import islice, pairwise
 from typing import Final
 
 from msgspec.structs import replace
@@ -11,7 +11,7 @@ from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.fault import Effect
 
 from ..faults import fault_sentence
-from .causes import kills_before, omitted
+from .causes import exceptions, kills_before, omitted
 from .event_sentences import with_request
 from .events import Narrator, is_nested
 from .marks import anchor, with_marks
@@ -27,6 +27,9 @@ CANDIDATES: Final = 60
 
 ENOUGH: Final = 7
 """Sentences on state changes are added to a story until it has this many sentences."""
+
+RAISED: Final = 2
+"""Maximum number of sentences on exceptions within the operations of the story."""
 
 ADDED: Final = 3
 """Maximum number of sentences that are added on state changes."""
@@ -55,7 +58,11 @@ def detailed(
     end = trace.steps[trace.at(until)] if until > final.time else last
     best = ranked(narrator, end, nodes, [*concerned, *evidence[-ENOUGH:]])
     causes = omitted(narrator, story.sentences, faults, closing[0].time if closing else final.time)
-    changes = [] if closing else list(_state_changes(narrator, [*causes, *story.sentences], best))
+    answered = [each for each in reversed(concerned) if each.outcome == "ok" and not closing]
+    known = {each.position for each in (*causes, *story.sentences) if " raises " in each.text}
+    raised = [each for each in islice(exceptions(narrator, answered), RAISED) if each.position not in known]
+    causes += raised
+    changes = [] if closing else list(_state_changes(narrator, [*causes, *story.sentences], best, bool(raised)))
     sentences = [*causes, *story.sentences[:-1], *changes]
     if closing:  # A stall has no last event that matters more than the others.
         *sentences, final = sorted((*sentences, final), key=lambda each: each.order)
@@ -68,12 +75,19 @@ def detailed(
     chosen = list(dict.fromkeys(step.position for step in (*anchors, *answers, *best)))[:MOST_EVENTS]
     chosen = list(dict.fromkeys((*chosen, *(step.position for step in last_steps))))
     unusual = [trace.steps[each.position] for each in changes if each.position is not None and not each.aside]
-    suspects = [last, *unusual, *(step for step in best if step.node in trace.servers and narrator.changes(step))]
+    first = [step for each in raised if (step := anchor(narrator, each)) and step is not last]
+    suspects = [
+        *first,
+        last,
+        *unusual,
+        *(step for step in best if step.node in trace.servers and narrator.changes(step)),
+    ]
     return replace(
         story,
         sentences=(*with_marks(narrator, told, by_index), *closing),
         events=tuple(narrator.event(trace.steps[position]) for position in sorted(chosen)),
         look_at=tuple(dict.fromkeys(step.position for step in suspects if step.position in chosen))[:3],
+        raised=tuple(step.position for step in first if step.position in chosen),
     )
 
 
@@ -104,15 +118,20 @@ def _with_lost_writes(narrator: Narrator, sentence: Sentence, needed: Sequence[E
     return replace(sentence, text=fault_sentence(cut.family, cut.detail))
 
 
-def _state_changes(narrator: Narrator, told: Sequence[Sentence], best: Sequence[Step]) -> Iterator[Sentence]:
-    """Sentences on the steps that changed the state of a node: unusual steps, then others while there is room."""
+def _state_changes(
+    narrator: Narrator, told: Sequence[Sentence], best: Sequence[Step], has_raised: bool
+) -> Iterator[Sentence]:
+    """Sentences on the steps that changed the state of a node: unusual steps, then others while there is room.
+
+    Routine changes add nothing to an exception, or to data that was erased from a disk.
+    """
     known = {step.position for each in told if (step := anchor(narrator, each)) and each.operation is None}
     steps = [step for step in best[:CANDIDATES] if step.position not in known and narrator.changes(step)]
     unusual = [step for step in steps if _is_unusual(narrator, step, told)][:ADDED]
     at_servers = [step for step in steps if step.node in narrator.trace.servers and step.kind != "start"]
     named = [step for step in at_servers if any(map(narrator.is_named, narrator.changes(step)))]
     own = [step for step in at_servers if not all(map(is_nested, narrator.changes(step)))]
-    is_explained = any(each.erases for each in told)  # by the disk, to which changes in memory add nothing
+    is_explained = has_raised or any(each.erases for each in told)
     room = 0 if is_explained else max(0, min(ADDED, ENOUGH - len(told)) - len(unusual))
     for step in (*unusual, *[step for step in named or own if step not in unusual][:room]):
         text = narrator.brief(step)

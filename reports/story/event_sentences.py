@@ -11,7 +11,7 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.units import MILLISECOND
 
 from ..implied_values import READS, WRITERS, refused
-from ..words import answer, clipped, duration, keyed_request, name, plain, request, show
+from ..words import NO_CONNECTION, answer, clipped, duration, keyed_request, name, plain, request, show
 from .services import NOUNS, content, is_control, is_packet, place_of
 from .steps import ABSENT, Sent, Step
 
@@ -115,6 +115,7 @@ def answers(operation: Operation) -> str:
     """What a server does that answers: `answers 8`, `refuses`, or `answers` alone where there is nothing in it."""
     said = clipped(answer(operation, 400), 60)
     alone = {"done": "answers", "refused": "refuses", "no answer": "gives no definite answer"}
+    alone[NO_CONNECTION] = "cannot be reached"
     return alone.get(said, f"answers {'that it ' if said == 'found another value' else ''}{said}")
 
 

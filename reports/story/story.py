@@ -103,7 +103,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     the sentence after which the run nearly always fails, whatever the message delays; None if that is not known.
     `events` are the relevant events in detail, and `look_at` the positions of those to read first. `needs` are the
     numbers of the faults without which the run did not fail in this way. `states` are the variables of the servers at
-    the end of a stall.
+    the end of a stall. `look_at` begins with the events in which an operation of the story has `raised` an exception.
     """
 
     sentences: tuple[Sentence, ...]
@@ -115,6 +115,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     needs: tuple[int, ...] = ()
     states: tuple[str, ...] = ()
     trails: tuple[Trail, ...] = ()
+    raised: tuple[int, ...] = ()
 
     @property
     def turning(self) -> int:

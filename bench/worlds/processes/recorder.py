@@ -68,7 +68,7 @@ class Recorder:
             if not changes or changes[-1][1] != role:
                 changes.append((self._clock.origin + self._clock.now, role))  # the origin moves when all are ready
 
-    def record(self, logs: Mapping[str, Path | None], end: int) -> ServerRecord:
+    def record(self, logs: Mapping[str, Path | None], end: int, unconfirmed: Iterable[int] = ()) -> ServerRecord:
         """The record of a run that ended at `end`, for these servers and their log files."""
         began = self._clock.wall - self._clock.now / SECOND
         lines: list[LogLine] = []
@@ -81,6 +81,7 @@ class Recorder:
             asked={operation: server for operation, server in self._asked.items() if server},
             roles=tuple(span for server in logs for span in self._spans(server, end)),
             logs=tuple(sorted(lines, key=lambda line: line.time)),
+            unconfirmed=tuple(unconfirmed),
         )
 
     def _spans(self, server: str, end: int) -> Iterator[RoleSpan]:

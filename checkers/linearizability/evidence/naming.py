@@ -6,7 +6,7 @@ from typing import Final
 
 from splitbrain.histories.operation import Operation
 
-from ...models.model import Model, unnamed
+from ...models.model import UNNAMED, Model, unnamed
 from ...models.values import canonical
 from ...verdict import Evidence, Validity, weakened
 from ..engines import choose
@@ -14,7 +14,13 @@ from ..engines.engine import Conflict
 from ..remaining_budget import Deadline
 from .allowed_answers import allowed_answers
 from .confirm import LOOK, is_evidence, when
+from .refused_writes import explaining_refusals
 from .states_before import states_before
+
+REFUSED: Final = "refused, yet visible"
+
+SHOWN: Final = 3
+"""How many refused operations are shown at most."""
 
 MANY: Final = 2_000
 """Operations of an object from which on a name depends on the values in the evidence only."""
@@ -57,6 +63,10 @@ def with_anomaly(
     refused = _refused(model, operations, evidence, clock) if blame_refused else None
     anomaly, explaining = refused or name(culprit, kept, concerned or ())
     found = replace(evidence, anomaly=anomaly)
+    if anomaly == UNNAMED and model.access is not None and blame_refused:
+        refusals = explaining_refusals(model, operations, culprit, clock)
+        explaining = (*explaining, *refusals[-SHOWN:])
+        found = replace(found, anomaly=REFUSED, formerly=anomaly) if len(refusals) == 1 else found
     for operation in explaining:
         if all(operation.index != other.index for other in found.operations):
             more = tuple(sorted((*found.operations, operation), key=lambda each: each.index))
@@ -87,9 +97,7 @@ def _refused(
     if result.validity is not Validity.VALID:
         return None
     happened = {*result.order}
-    return "refused, yet visible", tuple(
-        each for each in refused if each.index in happened and each.index not in shown
-    )[:3]
+    return REFUSED, tuple(each for each in refused if each.index in happened and each.index not in shown)[:SHOWN]
 
 
 def _changed_nothing(model: Model, operation: Operation) -> bool:

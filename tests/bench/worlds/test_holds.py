@@ -96,4 +96,4 @@ def test_a_read_before_any_round_trip(
         trips.begin(link[0], link[1], 0, 100, fault)
         trips.end(link[0], link[1], 0, 200)
     trips.read(7, "a", invoked, answered)
-    assert ["operation 7 at a" in warning for warning in trips.warnings] == [True] * early
+    assert trips.early == [7] * early

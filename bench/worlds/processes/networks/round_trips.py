@@ -10,8 +10,6 @@ from math import inf
 
 from splitbrain.nemesis.fault import Fault
 
-SHOWN = 4
-
 
 @dataclass
 class _Obstacle:
@@ -27,7 +25,8 @@ class RoundTrips:
     def __init__(self, servers: Sequence[str]) -> None:
         self._servers = servers
         self._obstacles: dict[tuple[str, str], list[_Obstacle]] = {}
-        self._early: list[str] = []
+        self.early: list[int] = []
+        """The numbers of the reads that came too early."""
 
     def begin(self, src: str, dst: str, unit: int, now: int, fault: Fault | None = None) -> None:
         """A fault is in force on the link from now on; None stands for a cut."""
@@ -50,19 +49,7 @@ class RoundTrips:
         asked = self._reached(server, invoked)
         replies = sorted(self._reached(other, time)[server] for other, time in asked.items())
         if replies[len(replies) // 2] > answered:
-            self._early.append(f"{operation} at {server}")
-
-    @property
-    def warnings(self) -> tuple[str, ...]:
-        count = len(self._early)
-        if not count:
-            return ()
-        return (
-            f"{count:,} {'read was' if count == 1 else 'reads were'} answered sooner than the faults let the server "
-            f"ask a majority, so no quorum confirmed the value: operation {', '.join(self._early[:SHOWN])}"
-            + (f" and {count - SHOWN:,} more" if count > SHOWN else "")
-            + "; try more seeds to see whether such a read can be stale",
-        )
+            self.early.append(operation)
 
     def _reached(self, source: str, time: float) -> Mapping[str, float]:
         """The earliest time at which each server can know what the source knows at `time` (Dijkstra)."""

@@ -1,0 +1,59 @@
+"""Finds out from the transfers of a simulated run who talked to whom during an operation."""
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+
+from splitbrain.histories.operation import Operation
+
+from .transfer import Transfer
+
+
+class Contacts:
+    """The transfers between these servers and their clients. Without any transfer, nothing is known."""
+
+    def __init__(self, servers: Collection[str] = (), transfers: Iterable[Transfer] = ()) -> None:
+        self._servers = servers
+        self._sent: defaultdict[str, list[Transfer]] = defaultdict(list)
+        self._received: defaultdict[str, list[Transfer]] = defaultdict(list)
+        for each in transfers:
+            self._sent[each.src].append(each)
+            self._received[each.dst].append(each)
+        for sent in self._sent.values():
+            sent.sort(key=lambda each: each.sent)
+        for received in self._received.values():
+            received.sort(key=lambda each: each.arrived)
+
+    def server_of(self, operation: Operation) -> str:
+        """The server to which the client sent the operation; "" if it has asked none, or several at a time.
+
+        If it has asked one after the other, as after a redirect, that is the last of them.
+        """
+        sent = self._sent.get(operation.node or "", [])
+        first = bisect_left(sent, operation.invoked, key=lambda each: each.sent)
+        last = bisect_right(sent, operation.completed or operation.invoked, key=lambda each: each.sent)
+        requests = [each for each in sent[first:last] if each.dst in self._servers]
+        if not requests:
+            return ""
+        final = requests[-1]
+        answered = self._senders(final.src, operation.invoked, final.sent)
+        return final.dst if all(each.dst in (final.dst, *answered) for each in requests) else ""
+
+    def is_unanswered(self, operation: Operation) -> bool:
+        """Whether the client is known to have received no byte during the operation."""
+        client, end = operation.node or "", operation.completed
+        return client in self._received and end is not None and not self._senders(client, operation.invoked, end)
+
+    def unheard_since(self, server: str, operation: Operation) -> int | None:
+        """When the server last got bytes from another one before the operation, if it got none during it."""
+        received = self._arrivals(server, 0, operation.completed or operation.invoked)
+        last = next((each.arrived for each in reversed(received) if each.src in self._servers), None)
+        return last if last is not None and last < operation.invoked else None
+
+    def _senders(self, node: str, first: int, last: int) -> set[str]:
+        return {each.src for each in self._arrivals(node, first, last)}
+
+    def _arrivals(self, node: str, first: int, last: int) -> Sequence[Transfer]:
+        received = self._received.get(node, [])
+        begin = bisect_left(received, first, key=lambda each: each.arrived)
+        return received[begin : bisect_right(received, last, key=lambda each: each.arrived)]
