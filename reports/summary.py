@@ -131,7 +131,7 @@ def event_lines(record: "RunRecord") -> Iterator[Line]:
             code = event.code if earlier == event.time or len(event.code) < 30 else f"as at {clock.at(earlier)}"
             yield Line(f"  {'':{len(when)}}    {code}", "dim")
     for trail in story.trails:
-        yield from (Line(""), Line(f"{trail.heading} (other data may have the same bytes):", "strong"))
+        yield from (Line(""), Line(f"{trail.heading} (a search for bytes can miss or mistake a value):", "strong"))
         yield from (Line(f"  {text}") for text in trail.lines)
     if story.states:
         yield from (Line(""), Line("The variables of the servers in the end:", "strong"))

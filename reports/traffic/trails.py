@@ -4,7 +4,7 @@ import re
 from base64 import b64encode
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeAlias, TypeVar
 
 from splitbrain.histories.operation import Operation, Value
 
@@ -17,9 +17,10 @@ from .observations import FileCall, Traffic
 from .payloads import around
 
 T = TypeVar("T", Transfer, FileCall)
+_Found: TypeAlias = dict[Transfer, re.Match[bytes]]
 
 EARLIER: Final = 200
-"""Bytes that are in so many transfers or writes before a value is written have another meaning, and are not sought."""
+"""So many transfers or writes before a value is written show where its bytes have another meaning."""
 OVERLAP: Final = 32
 """A value of so many bytes is found even if two pieces of data share it."""
 
@@ -47,7 +48,8 @@ class Follower:
         writes = [each for each in traffic.file_calls if each.data]
         sent = _search(written(write), [*_with_earlier_pieces(transfers)], since, self.until)
         stored = _search(written(write), [(each.time, each.data, each) for each in writes], since, self.until)
-        is_passed_on = any(each.src in self.kills and each.dst in self.kills for each in sent)
+        sent = self._handed_on(sent, client, since)
+        is_passed_on = any(each.src != client for each in sent)
         if not is_passed_on and not stored:
             return None
         lines, sightings = [], []
@@ -61,7 +63,7 @@ class Follower:
             sightings += [Sighting(each, coming[each].start()) for each in ([arrival] if arrival else [*coming][:1])]
             sightings += [Sighting(each, own[each].start()) for each in [*own][:1]]
         if not is_passed_on and len(self.kills) > 1:
-            lines.append("No transfer between servers is seen to have it, but they may encode it in another way.")
+            lines.append("They are not found in transfers between servers, which may encode the value in another way.")
         timed = (*((each.sent, each) for each in transfers), *((each.time, each) for each in writes))
         if any(len(each.data) < each.size for time, each in timed if since <= time <= self.until):
             lines.append("Of some large transfers or writes, only the first bytes were searched.")
@@ -69,12 +71,30 @@ class Follower:
         heading = f"The bytes of {value}, from {client}'s {keyed_request(write)} at {begun} to the violation"
         return Trail(heading, tuple(lines)), sightings
 
+    def _handed_on(self, found: _Found, client: str, since: int) -> _Found:
+        """The transfers to servers whose senders can know the value. In others, its bytes mean something else.
+
+        If a server gets the bytes as they were first sent between servers, other transfers to it are left out.
+        """
+        asked = (each for each in reversed(self.traffic.transfers) if each.src == client and each.sent >= since)
+        knows = {each.dst: each.arrived for each in [*asked][-1:]} | {client: since}
+        lost, kept = {*self.traffic.undelivered}, {}
+        for each, match in found.items():
+            if each.dst in self.kills and knows.get(each.src, self.until + 1) <= each.sent:
+                kept[each] = match
+                if each not in lost:
+                    knows[each.dst] = min(each.arrived, knows.get(each.dst, each.arrived))
+        usual = next((_byte_before(match) for each, match in kept.items() if each.src != client), b"")
+        alike = {each for each, match in kept.items() if each.src == client or _byte_before(match) == usual}
+        reached = {each.dst for each in alike}
+        return {each: match for each, match in kept.items() if each in alike or each.dst not in reached}
+
     def _first_arrival(self, coming: Iterable[Transfer]) -> Transfer | None:
         lost = {*self.traffic.undelivered}
         arrivals = (each for each in coming if each.arrived <= self.until and each not in lost)
         return min(arrivals, key=lambda each: each.arrived, default=None)
 
-    def _on_wire(self, arrival: Transfer | None, coming: Mapping[Transfer, re.Match[bytes]]) -> str:
+    def _on_wire(self, arrival: Transfer | None, coming: _Found) -> str:
         if arrival is not None:
             return f"gets them from {arrival.src} at {self.clock.at(arrival.arrived)} {_quoted(coming[arrival])}"
         if not coming:
@@ -115,11 +135,17 @@ def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, b
 def _search(value: Value, timed: Sequence[tuple[int, bytes, T]], since: int, until: int) -> dict[T, re.Match[bytes]]:
     """The transfers or writes between two times that have the value. Each is given after its time and its data."""
     earlier = [data for time, data, _ in timed if time < since][-EARLIER:]
-    telling = [each for each in _patterns(value) if not any(re.search(each, data) for data in earlier)]
-    if not telling:
+    patterns = [_unlike(each, earlier) for each in _patterns(value)]
+    if not patterns:
         return {}
-    pattern = re.compile(b"|".join(telling))
+    pattern = re.compile(b"|".join(patterns))
     return {each: found for time, data, each in timed if since <= time <= until and (found := pattern.search(data))}
+
+
+def _unlike(pattern: bytes, earlier: Iterable[bytes]) -> bytes:
+    """The pattern, but not after a byte that it followed in the earlier data. There it meant something else."""
+    before = {_byte_before(found) for data in earlier for found in re.finditer(pattern, data)}
+    return b"".join(b"(?<!%b)" % (re.escape(byte) or rb"\A") for byte in sorted(before)) + pattern
 
 
 def _patterns(value: Value) -> Iterator[bytes]:
@@ -135,6 +161,10 @@ def _patterns(value: Value) -> Iterator[bytes]:
     if isinstance(value, int) and 0 <= value < 1 << 64:
         size = 4 if value < 1 << 32 else 8
         yield from (re.escape(value.to_bytes(size, "little")), re.escape(value.to_bytes(size, "big")))
+
+
+def _byte_before(found: re.Match[bytes]) -> bytes:
+    return found.string[max(0, found.start() - 1) : found.start()]
 
 
 def _quoted(found: re.Match[bytes]) -> str:

@@ -30,9 +30,10 @@ def entries(traffic: Traffic, violation: int, faults: tuple[int, ...] = ()) -> l
 
 
 def trail(traffic: Traffic, value: int | str = 157, kills: tuple[int, ...] = ()) -> tuple[str, ...]:
-    """The lines on a value that is written at 10 ms, up to 100 ms. `kills` are those of n1."""
+    """The lines on a value that c0 writes at n1 at 10 ms, up to 100 ms. `kills` are those of n1."""
     (write,) = build([(0, "write", value, None, "ok", 10, 20)]).operations
     killed = {"n1": [each * MS for each in kills], "n2": [], "n3": []}
+    traffic = traffic._replace(transfers=[sent("c0", "n1", 10, b"put 157"), *traffic.transfers])
     found = Follower(traffic, killed, 100 * MS, TimeFormat()).follow(write, "c0")
     return () if found is None else found[0].lines
 
@@ -109,7 +110,6 @@ def test_the_request_and_the_answer_of_the_evidence_come_first() -> None:
 
 def test_a_trail_says_where_the_value_went_and_where_it_did_not() -> None:
     transfers = [
-        sent("c0", "n1", 10, b"put 157"),
         sent("n1", "n2", 11, b"157", takes=500),
         sent("n1", "n3", 11, b"1570"),
     ]
@@ -134,14 +134,20 @@ def test_a_value_that_arrives_in_two_pieces_is_found() -> None:
     assert "n2 gets them from n1 at 0.041 s (`put 157;`)." in trail(Traffic(pieces))
 
 
+def test_a_server_that_never_had_the_value_does_not_hand_it_on() -> None:
+    transfers = [sent("n1", "n2", 11, b"set 157"), sent("n3", "n2", 10, b"load:157"), sent("n2", "n3", 10, b"load:157")]
+    assert trail(Traffic(transfers))[1:] == ("n2 gets them from n1 at 0.011 s (`set 157`).", "n3 is not sent them.")
+
+
 def test_a_trail_does_not_deny_what_it_cannot_read() -> None:
     lines = trail(Traffic([sent("n1", "n2", 11, b"encrypted")], file_calls=[wrote("n1", 12, b"157")]))
     assert "not sent" not in " ".join(lines)
-    assert "may encode it in another way" in lines[-1]
+    assert "may encode the value in another way" in lines[-1]
 
 
 def test_bytes_that_had_another_meaning_before_the_write_are_not_followed() -> None:
     later = sent("n1", "n2", 11, b"term 157")
     assert trail(Traffic([later]))
     assert not trail(Traffic([sent("n1", "n2", 5, b"term 157"), later]))
+    assert trail(Traffic([sent("n1", "n2", 5, b"$157"), later]))
     assert not trail(Traffic([sent("n1", "n2", 11, b"7")]), value=7)
