@@ -13,9 +13,13 @@ from splitbrain.reports.sites import RunSites
 
 from ..aiming.aims import aimed, first_aim
 from ..aiming.site_table import SiteTable, key_of, read_table, write_tables
+from ..definition import catalogue
+from ..definition.test import Test
 from .job import Job
 from .row import Row
 
+TURN, APPLICATIONS_TURN = 2, 8
+"""One in so many runs is aimed. An application's files are mostly those of its database, and its runs cost more."""
 OVERLAP: Final = 4
 """One in so many of the aimed runs so far may still be running when the next one begins."""
 WITHOUT_SITES: Final = 2
@@ -29,6 +33,7 @@ class _Track:
     key: str
     first: Aim
     table: SiteTable
+    turn: int
     learned: int = 0
     ended: dict[int, RunSites] = field(default_factory=dict)
 
@@ -48,7 +53,7 @@ class AimedJobs:
     def __init__(self, tests: Sequence[Job], runs: Path) -> None:
         self._runs, self._tests = runs, len(tests) or 1
         self._tracks = {
-            place: _Track(key_of(job.test), first, read_table(runs, key_of(job.test)))
+            place: _Track(key_of(job.test), first, read_table(runs, key_of(job.test)), _turn_of(job.test))
             for place, job in enumerate(tests)
             if (first := first_aim(job.test))
         }
@@ -78,15 +83,20 @@ class AimedJobs:
     def save(self, last: float = inf) -> None:
         """Store the tables, with the jobs up to the number `last`. Raises RunDirectoryError if that fails."""
         for place, track in self._tracks.items():
-            track.learn(inf if last == inf else (last - place) // self._tests // 2 + 1)
+            track.learn(inf if last == inf else (last - place) // self._tests // track.turn + 1)
         if self._tracks:
             write_tables(self._runs, {track.key: track.table for track in self._tracks.values()})
 
     def _turn(self, number: int) -> tuple[_Track | None, int]:
         """The track of a job if it is aimed, and its index among the aimed jobs of its test."""
         seeds, place = divmod(number, self._tests)
-        index, is_drawn = divmod(seeds, 2)
-        return None if is_drawn else self._tracks.get(place), index
+        track = self._tracks.get(place)
+        index, is_drawn = divmod(seeds, TURN if track is None else track.turn)
+        return None if is_drawn else track, index
+
+
+def _turn_of(test: Test) -> int:
+    return APPLICATIONS_TURN if catalogue.system(test.system).fault_model.application else TURN
 
 
 def _teachers(index: int) -> int:

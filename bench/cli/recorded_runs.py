@@ -25,6 +25,7 @@ def recorded_here(directory: Path) -> Recorded:
     """
     recorded = read_recorded(directory)
     test, paths = recorded.test, recorded.provenance.paths
+    _restore_python_path(recorded.provenance.python_path)
     origin = _origin(paths, directory)
     if origin is None:
         return recorded
@@ -58,6 +59,14 @@ def _command(stored: str, recorded: Recorded, directory: Path) -> str:
     if is_elsewhere or draws_other_faults or is_plan(test.faults):  # The run has its plan, whose file may have changed.
         return replay_command(directory)
     return f"{stored} {ISOLATED}" if changes_tests() and not stored.endswith(ISOLATED) else stored
+
+
+def _restore_python_path(recorded: str) -> None:
+    """Give this process and its servers the recorded PYTHONPATH, if the user has set none and its folders are here."""
+    folders = recorded.split(os.pathsep)
+    if "PYTHONPATH" not in os.environ and all(map(os.path.exists, filter(None, folders))) and any(folders):
+        os.environ["PYTHONPATH"] = recorded
+        sys.path[:0] = map(os.path.abspath, folders)
 
 
 def _origin(paths: Sequence[str], directory: Path) -> str | None:

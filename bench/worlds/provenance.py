@@ -27,6 +27,7 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     database say of their versions. `kernel` is the version of the simulated kernel, 0 for a run without it.
     `files` has a hash of each of the user's own files and programs. `paths` lead from the working directory to those
     that the test names. Older runs have neither. `host` has the properties of the real machine, for a traced run.
+    `python_path` is the variable PYTHONPATH, if the system is the user's own.
     """
 
     splitbrain: str
@@ -38,6 +39,7 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     files: dict[str, str] = {}
     paths: tuple[str, ...] = ()
     host: dict[str, str] = {}
+    python_path: str = ""
 
 
 def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:

@@ -1,5 +1,6 @@
 """The bundled databases by name. Their code is loaded when it is first needed."""
 
+import re
 from collections.abc import Mapping
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -84,6 +85,19 @@ DATABASES: Final[Mapping[str, Entry]] = {
 }
 
 
+OLDEST_DRIVERS: Final[Mapping[str, tuple[str, str]]] = {
+    "nats": ("nats-py", "2.17"),
+    "redis": ("redis", "8.2"),
+    "redis_cluster": ("redis", "8.2"),
+    "zookeeper": ("kazoo", "2.11"),
+    "postgres": ("psycopg", "3.3"),
+    "patroni": ("psycopg", "3.3"),
+    "rabbitmq": ("pika", "1.5.1"),
+    "galera": ("pymysql", "1.2.4"),
+}
+"""The package of each database's driver, and its oldest version whose retries and errors the adapter knows."""
+
+
 def adapter_named(name: str) -> "Database":
     """The adapter of a bundled database. Raises UsageError if there is none, or if its driver is missing."""
     if name not in DATABASES:
@@ -97,4 +111,22 @@ def adapter_named(name: str) -> "Database":
 def missing_driver(name: str) -> str:
     """How to install the driver of the database with this name; "" if nothing is missing."""
     driver = DATABASES[name].driver if name in DATABASES else ""
-    return f"needs {driver}: pip install 'splitbrain[{name}]'" if driver and find_spec(driver) is None else ""
+    if driver and find_spec(driver) is None:
+        return f"needs {driver}: pip install 'splitbrain[{name}]'"
+    return _too_old(*OLDEST_DRIVERS[name]) if name in OLDEST_DRIVERS else ""
+
+
+def _too_old(package: str, oldest: str) -> str:
+    from importlib.metadata import PackageNotFoundError, version  # It is slow to load.
+
+    try:
+        installed = version(package)
+    except PackageNotFoundError:  # A remote host has stand-ins for the drivers.
+        return ""
+    if _numbers(installed) >= _numbers(oldest):
+        return ""
+    return f"needs {package} {oldest} or newer, not {installed}: pip install '{package}>={oldest}'"
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(each) for each in re.findall(r"\d+", version)]

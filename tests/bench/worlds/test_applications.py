@@ -1,6 +1,9 @@
 """The parts of an adapter that applications need: checks, restarts, steps between groups, and host names."""
 
+import os
 import shutil
+import sys
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -8,7 +11,10 @@ import applications
 import pytest
 from traced import needs_tracer
 
-from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, UsageError, external, run
+from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, Test, UsageError, external, run
+from splitbrain.bench.campaign.aimed_jobs import AimedJobs
+from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.cli.recorded_runs import recorded_here
 from splitbrain.reports.cause import cause
 
 SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s"}
@@ -107,3 +113,28 @@ def test_servers_are_named_after_any_service() -> None:
     adapter = type("Shop", (Database,), {"groups": {"web-api": Group(2), "etcd1": Group(1)}})()
     system = external("shop", "a shop", adapter, workloads=("register",))
     assert list(system.deploy(3, None).servers) == ["web-api1", "web-api2", "etcd1-1"]
+
+
+@pytest.mark.parametrize(("installed", "is_refused"), [("5.0.8", True), ("8.2.0", False), ("10.0.0b1", False)])
+def test_a_driver_is_checked_when_its_database_is_used(
+    installed: str, is_refused: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("importlib.metadata.version", lambda _: installed)
+    refusal = pytest.raises(UsageError, match=rf"^redis needs redis 8\.2 or newer, not {installed}: pip install")
+    with refusal if is_refused else nullcontext():
+        Group(1, database="redis")
+
+
+def test_a_recorded_run_brings_its_python_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    run("splitbrain.systems.ping_pong:system", tmp_path / "run", seed=1, faults="none", operations=5)
+    monkeypatch.delenv("PYTHONPATH")
+    recorded_here(tmp_path / "run")
+    assert os.environ["PYTHONPATH"] == sys.path[0] == str(tmp_path)
+
+
+def test_an_application_is_aimed_at_in_every_eighth_run(tmp_path: Path) -> None:
+    test = Test("applications:jobs", world="simulated", seed=1)
+    jobs = AimedJobs([Job(test=test)], tmp_path)
+    assert [number for number in range(17) if jobs.aimed(Job(number=number, test=test)).test.plan] == [0, 8, 16]
