@@ -10,7 +10,6 @@ from markupsafe import Markup
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.fault import Effect
 from splitbrain.support.units import SECOND
 
@@ -27,6 +26,7 @@ from .picture import picture_of
 from .record import Grade, Liveness, RunRecord
 from .server_record import ServerRecord
 from .story.event_sentences import listed
+from .story.roles import terms
 from .story.sketch import sketch, sketch_of_unserved
 from .templating import render_template
 from .timeline import Axis, timeline
@@ -91,7 +91,6 @@ def render(
     end = max(record.ended_at, history.span[1] if len(history) else record.ended_at)
     axis = Axis(record.started_at, end, clock.origin, clock.labels)
     faults, more_faults = _fault_rows(record, history)
-    leaders = (span for span in (servers.roles if servers else ()) if span.role in PRIMARY_ROLES)
     return render_template(
         "report.html",
         served=False,
@@ -105,7 +104,7 @@ def render(
         operations=len(history),
         whole=_stretch(run, axis, history.operations, next(iter(evidence), None)),
         zoomed=_zoomed(run, axis, next(iter(evidence), None)),
-        leaders=sorted(leaders, key=lambda span: span.start),
+        leaders=terms(servers, spans(history.nemesis)) if servers else [],
         **_chronicle(smallest or run),
         has_events=bool(servers and servers.events),
         assertions=sorted(record.assertions, key=lambda each: (each.met or not each.is_wanted, each.message)),

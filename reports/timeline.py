@@ -4,7 +4,7 @@ Operations that share a pixel are merged, so the size of the picture does not de
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from html import escape
 from itertools import count
@@ -106,15 +106,16 @@ def timeline(
     parts = [f'<text y="{row * ROW + 16}">{escape(clipped(title, 20))}</text>' for row, title in enumerate(titles)]
     parts += _bars(bars, NARROWER if len(operations) > MOST_LABELLED else {})
     parts += events
+    indexes = set() if evidence is None else {evidence.culprit, *(each.index for each in evidence.operations[-100:])}
     if evidence is not None:
-        indexes = {evidence.culprit, *(each.index for each in evidence.operations[-100:])}
         proof = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
         parts += (_proof(axis, each, row) for each, row in proof)
         parts += _cycle(axis, evidence, proof) if cycle else ()
     if len(operations) <= MOST_LABELLED and not cycle:
         keyed = len({each.key for each in operations}) > 1
         for row in range(min(len(clients), MOST_ROWS)):
-            parts += _labels(axis, [each for each in operations if rows[names[each.process]] == row], row, keyed)
+            own = [each for each in operations if rows[names[each.process]] == row]
+            parts += _labels(axis, own, row, keyed, indexes)
     return axis.svg(parts, len(titles) * ROW, "Timeline of operations, leaders and faults")
 
 
@@ -167,7 +168,7 @@ def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:
     return "".join(f"M{start} {row * ROW + ROW // 2}H{stop}" for start, stop in merged)
 
 
-def _labels(axis: Axis, operations: Sequence[Operation], row: int, keyed: bool) -> Iterator[str]:
+def _labels(axis: Axis, operations: Sequence[Operation], row: int, keyed: bool, proof: Container[int]) -> Iterator[str]:
     """The labels of a row, as far as there is room: on the bar, or else beside a bar that stands alone."""
     starts = [*(axis.x(each.invoked) for each in operations), WIDTH]
     free = LEFT // 2
@@ -179,7 +180,7 @@ def _labels(axis: Axis, operations: Sequence[Operation], row: int, keyed: bool) 
         width = round(LETTER * len(text)) + 6
         alone = free + 1 < start and stop + 1 < following
         if width <= stop - start:
-            x, css_class = start, f"on {each.outcome}"
+            x, css_class = start, f"on {'proof' if each.index in proof else each.outcome}"
         elif alone and width + 2 <= following - stop:
             x, css_class = stop + 2, "beside"
         elif alone and width <= start - free:

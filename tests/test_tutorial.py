@@ -58,6 +58,7 @@ def test_the_bug_is_found_fixed_and_kept_as_a_test(tmp_path: Path, brief: None) 
                 assert done.returncode == (1 if FAILING.search(line) else 0), f"{line}\n{printed[line]}"
     (found,) = (text for line, text in printed.items() if "--until-failure" in line)
     assert "INVALID  not linearizable: " in found
+    assert "raises TimeoutError at store.py:47" in found
     assert "before any other server has it" in " ".join((folder / "test_partition.py").read_text().split())
     assert "1 failed" in printed["pytest test_partition.py  # fails"]
     assert "1 passed" in printed["pytest test_partition.py"]

@@ -3,6 +3,8 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.support.units import MILLISECOND
 
@@ -65,6 +67,20 @@ def new_leaders(servers: ServerRecord, faults: Sequence[Span]) -> Iterator[Sente
         mark = Mark(time=span.start, kind="note", node=span.server, label=span.role)
         yield Sentence(time=span.start, node=span.server, text=text, marks=(mark,))
         before = span.server
+
+
+def terms(servers: ServerRecord, faults: Sequence[Span]) -> list[RoleSpan]:
+    """The times in which servers have acted as leaders, by their starts. A pause does not end such a time."""
+    found: list[RoleSpan] = []
+    last: dict[str, int] = {}
+    for span in sorted(servers.roles, key=lambda each: each.start):
+        place = last.pop(span.server, None)
+        if place is not None and _continues(found[place], span, faults):
+            found[place], last[span.server] = replace(found[place], end=span.end), place
+        elif span.role in PRIMARY_ROLES:
+            last[span.server] = len(found)
+            found.append(span)
+    return found
 
 
 def _continues(earlier: RoleSpan | None, span: RoleSpan, faults: Sequence[Span]) -> bool:

@@ -9,6 +9,7 @@ from splitbrain.checkers.data_types.queues import total_queue
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.page import render
 from splitbrain.reports.picture import picture_of
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.story.contacts import Contacts
@@ -183,3 +184,19 @@ def test_the_connections_show_the_server_of_an_operation(messages: str, server: 
     (read,) = build([(0, "read", None, None, "ok", 10, 20)]).operations
     contacts = Contacts(WAKING.names, [transfer("c0", "n1", 9), *transfers])
     assert contacts.server_of(replace(read, node="c0")) == server
+
+
+def test_the_page_shows_a_paused_leader_the_time_around_the_violation_and_how_to_shrink() -> None:
+    history = build([*STALE, (0, "read", None, 2, "ok", 9000, 9001)], nemesis=during("pause", 1000, 3000, "n2"))
+    page = render(record(findings=()), history, [judge(history, "stale read", [0, 1, 2])], WAKING, run_id="7ef4")
+    assert page.count('<path class="paused leads"') == 3  # on the key, in the whole run, and around the violation
+    assert "Around the violation" in page
+    assert "Leaders: n2 (0.000–3.400 s), n1 (2.000–9.000 s)." in page
+    assert 'splitbrain shrink <span class="run">7ef4</span></code><button' in page
+
+
+def test_the_heading_of_a_valid_run_is_its_first_clause() -> None:
+    sentence = "3 operations linearizable; errors: 182 × " + "long " * 50
+    page = render(record(grade="valid", sentence=sentence, findings=()), build(STALE[:2]), [])
+    assert "<h1>3 operations linearizable</h1>" in page
+    assert "Errors: 182 × long" in page
