@@ -37,4 +37,6 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
     done
     pg_ctl --wait --silent --mode fast stop
 fi
+# PostgreSQL refuses to start if a kill has left this file empty. That is not the application's fault.
+[ -s "$PGDATA/postmaster.pid" ] || rm -f "$PGDATA/postmaster.pid"
 exec "$SPLITBRAIN_SERVER" "$@"

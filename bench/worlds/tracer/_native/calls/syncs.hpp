@@ -70,7 +70,8 @@ inline void on_fsync(Thread& thread) {
     if (!channel->is_file()) return;
     Disk *owner = disk_with(channel->copy), *own = disk_of(thread.node());
     if (owner && owner != own) owner->keep_all();
-    ino_t inode = channel->status.st_ino;
+    // By chance, a file of a container that is on no disk may have the inode of one that the disk knows.
+    ino_t inode = owner || !thread.process.container ? channel->status.st_ino : 0;
     bool is_directory = S_ISDIR(channel->status.st_mode);
     if (!own || own->is_clean(inode, is_directory)) return answer(thread, 0);
     if (owner && stops_before_sync(thread, *owner, channel->copy, channel->status)) return;
