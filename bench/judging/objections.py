@@ -165,6 +165,9 @@ def no_fault_tested(run: Measurement) -> str:
         ]
     operations = run.played.history.operations
     succeeded = [each for each in operations if each.outcome == "ok"]
+    starts = [start for start, _ in spans] if run.system.fault_model.application else []
+    if any(each.invoked < start < (each.completed or 0) for start in starts for each in succeeded):
+        return ""  # One operation of an application may be a whole test.
     if is_any_tested(spans, succeeded, acknowledged_writes(operations, run.workload.checkers)):
         return ""
     return UNTESTED.format(families=run.tested.families)
