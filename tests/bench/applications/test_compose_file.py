@@ -1,0 +1,173 @@
+"""Reading a compose file. Where Docker Compose is installed, it is the judge of our own reading."""
+
+import os
+from pathlib import Path
+
+import pytest
+from compose_files import write
+
+from splitbrain import Test, UsageError
+from splitbrain.bench.applications import compose_file
+from splitbrain.bench.applications.declare import hashes_of, system_of
+from splitbrain.bench.applications.service import Volume
+from splitbrain.bench.definition import catalogue
+
+EVERYTHING = {
+    ".env": """
+        # a comment
+        TAG=7
+        export GREETING="hello\\t${TAG}" # another
+        LITERAL='$TAG'
+        COMPOSE_PROFILES=jobs
+    """,
+    "web.env": "FROM_FILE=$TAG and more # a comment\nMODE=file\n",
+    "key.txt": "secret",
+    "compose.yaml": """
+        x-common: &common {build: ., restart: no}
+        services:
+          web:
+            <<: *common
+            command: serve --name "a b" $$HOME
+            env_file: [web.env, {path: absent.env, required: false}]
+            environment: [MODE=line, GREETING, UNSET, "NESTED=${UNSET:-${LITERAL}}", "PLUS=${TAG:+yes}"]
+            ports: ["22:22", "127.0.0.1:8080:80/tcp", "53:53/udp"]
+            depends_on: {cache: {condition: service_healthy}}
+            volumes: ["./static:/srv/static:ro", "data:/data", /scratch]
+            secrets: [key]
+            deploy: {replicas: 2, resources: {limits: {memory: 1G}}}
+          cache:
+            image: redis:${TAG}
+            container_name: store
+            environment: {ON: yes, VERSION: "1.10"}
+            healthcheck: {test: redis-cli ping, interval: 1s}
+            restart: unless-stopped
+            x-splitbrain: {faults: [kill]}
+          job: {<<: *common, command: [work], profiles: [jobs]}
+          debug: {image: busybox, profiles: [debug]}
+        volumes: {data: }
+        secrets: {key: {file: key.txt}}
+    """,
+}
+DRIVER = {"tests/parallel_driver_ask": "true"}
+
+
+@pytest.fixture
+def without_compose(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(compose_file, "_compose", lambda search_path: ())
+
+
+@pytest.mark.usefixtures("without_compose")
+def test_the_forms_of_real_files_are_read(project: Path) -> None:
+    write(project, EVERYTHING)
+    services = compose_file.read(Path("compose.yaml"), {}).services
+    assert list(services) == ["cache", "job", "web"]
+    web, cache = services["web"], services["cache"]
+    assert (web.command, web.ports, web.replicas, web.restart) == (
+        ("serve", "--name", "a b", "$HOME"),
+        (22, 80),
+        2,
+        "no",
+    )
+    assert web.environment == {
+        "FROM_FILE": "7 and more",
+        "GREETING": "hello\t7",
+        "MODE": "line",
+        "NESTED": "$TAG",
+        "PLUS": "yes",
+    }
+    assert web.volumes == (
+        Volume("bind", str(project / "static"), "/srv/static"),
+        Volume("volume", "data", "/data"),
+        Volume("volume", "", "/scratch"),
+        Volume("bind", str(project / "key.txt"), "/run/secrets/key"),
+    )
+    assert web.not_applied == ("deploy.resources",)
+    assert (cache.image, cache.hosts, cache.restart, cache.faults) == (
+        "redis:7",
+        ("cache", "store"),
+        "always",
+        ("kill",),
+    )
+    assert (cache.environment, cache.health) == ({"ON": "yes", "VERSION": "1.10"}, ("/bin/sh", "-c", "redis-cli ping"))
+
+
+@pytest.mark.slow
+@pytest.mark.containers
+def test_compose_reads_the_same(project: Path, request: pytest.FixtureRequest) -> None:
+    if not compose_file._compose(os.environ.get("PATH")):
+        pytest.skip("Docker Compose is not installed")
+    write(project, EVERYTHING)
+    by_compose = compose_file.read(Path("compose.yaml"), {})
+    request.getfixturevalue("without_compose")
+    assert repr(compose_file.read(Path("compose.yaml"), {})) == repr(by_compose)
+
+
+@pytest.mark.usefixtures("without_compose")
+@pytest.mark.parametrize(
+    ("service", "message"),
+    [
+        ("{build: ., command: x, network_mode: host}", "services.app: network_mode is not simulated"),
+        ("{build: ., comand: x}", "services.app: comand is no key that the simulator knows"),
+        ("{extends: other}", "services.app: extends is only read by Docker Compose"),
+        ("{build: ., command: {a: b}}", "services.app: command: Expected `str | array | null`, got `object`"),
+        ("{build: ., command: x, restart: often}", "services.app: restart is no, always"),
+        ("{build: ., command: x, env_file: absent}", "services.app: env_file: absent does not exist"),
+        ("{build: ., command: x, depends_on: [db]}", "services.app: depends_on: no service db is started"),
+        ("{build: ., command: x, depends_on: [app]}", "depends_on: the services wait for each other: app, app"),
+        ("{build: ., command: x, volumes: ['./a.sock:/a']}", "a.sock leads outside the run"),
+        ("{build: ., command: x, x-splitbrain: {faults: [fire]}}", "x-splitbrain.faults[0]: Invalid enum value 'fire'"),
+        ("{build: ., command: '${NEEDED:?}'}", "set the variable NEEDED"),
+        ("{build: .}", "services.app: neither it nor its image has a command"),
+        ("{image: bitnami/redis}", "services.app: image: bitnami/redis is not here"),
+        ("{build: ., command: x, x-splitbrain: {once: true}}", "all of them run only once"),
+        ("[", "it is no valid YAML in line"),
+    ],
+)
+def test_a_refusal_names_the_key_and_the_reason(project: Path, service: str, message: str) -> None:
+    write(project, {"compose.yaml": f"services:\n  app: {service}\n", **DRIVER})
+    with pytest.raises(UsageError, match=r"^compose\.yaml: [^\n]*$") as raised:
+        system_of("compose.yaml", {}, None)
+    assert message in str(raised.value)
+
+
+def test_a_project_needs_a_driver_that_can_be_run(project: Path) -> None:
+    write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", "tests/finally_all": "true"})
+    with pytest.raises(UsageError, match="no test program drives the services"):
+        system_of("compose.yaml", {}, None)
+    (project / "tests/parallel_driver_ask").touch()
+    with pytest.raises(UsageError, match=r"parallel_driver_ask cannot be run: make it executable with `chmod \+x`"):
+        system_of("compose.yaml", {}, None)
+
+
+def test_the_notes_say_what_differs_from_docker(project: Path) -> None:
+    services = "{app: {build: ., mem_limit: 1g, networks: [back]}, cache: {image: 'redis:7-alpine'}}"
+    dockerfile = 'FROM python AS base\nWORKDIR /app\nENV A=1 \\\n B="$A 2"\nFROM base\nCMD ["serve", "now"]\n'
+    write(project, {"compose.yaml": f"services: {services}\nnetworks: {{back: }}", "Dockerfile": dockerfile, **DRIVER})
+    system = system_of("compose.yaml", {}, None)
+    assert system.fault_model.note.split("; ") == [
+        "app runs the programs of this machine, because no image of it was built",
+        "cache runs the installed redis-server in place of the image redis:7-alpine",
+        "not applied to app: mem_limit",
+        "not applied: networks, so all services reach each other",
+    ]
+    container = system.database.parts["app"].container
+    assert (container.command, container.environment["A"]) == (("serve", "now"), "1")
+    assert "--wd=/app" in container.entry
+
+
+def test_a_run_depends_on_tests_and_variables(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    write(project, {"compose.yaml": "services: {app: {build: ., command: 'serve ${MODE}'}}", **DRIVER})
+    before = hashes_of("compose.yaml", {})
+    monkeypatch.setenv("MODE", "fast")
+    write(project, {"tests/parallel_driver_ask": "false"})
+    changed = {name for name, digest in hashes_of("compose.yaml", {}).items() if before[name] != digest}
+    assert changed == {"parallel_driver_ask", "the command or environment of app"}
+
+
+def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
+    monkeypatch.setattr("splitbrain.systems.running.description.system_of", lambda name: f"the cluster of {name}")
+    assert catalogue.system("compose.yaml") == "the cluster of compose.yaml"
+    assert repr(Test("compose.yaml", world="simulated", seed=1)) == (
+        "Test(system='compose.yaml', workload='tests', seed=1, world='simulated')"
+    )

@@ -1,0 +1,172 @@
+"""Applications in the simulator. Their services and tests are shell scripts that share the volume /shared."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import pytest
+from compose_files import layer, programs, save, write
+from traced import needs_tracer
+
+from splitbrain import ContractError, Fault, RunResult, run
+from splitbrain.bench.cli import main
+
+pytestmark = [needs_tracer, pytest.mark.slow]
+
+IDLE = {"compose.yaml": "services: {app: {build: ., command: sleep 10000}}\nx-splitbrain: {within: 5s}"}
+TOOLS = ("sh", "sleep", "cat", "id", "chown", "stat", "setpriv", "ls", "sync", "mv")
+
+
+def simulated(project: Path, files: Mapping[str, str], **options: Any) -> RunResult:
+    write(project, files)
+    usual = {"world": "simulated", "seed": 1, "faults": "none", "time": "2s", "directory": project.parent / "run"}
+    return run("compose.yaml", trials=False, **usual | options)
+
+
+def log_of(result: RunResult, node: str) -> list[str]:
+    return (result.directory / "nodes" / f"{node}.log").read_text().splitlines()
+
+
+def test_each_prefix_runs_at_its_time(project: Path) -> None:
+    note = 'echo "$(basename $0) $1" >> order'
+    driver = f"note() {{ {note}; }}; note begins; sleep 0.4; note ends"
+    tests = dict.fromkeys(("parallel_driver_p", "serial_driver_s", "anytime_a"), driver) | {
+        "first_f": note,
+        "eventually_e": f"{note}; [ $(grep -c eventually order) = 2 ]",
+        "finally_z": "cat order",
+        "helper_h": "echo VIOLATION",
+    }
+    result = simulated(project, IDLE | {f"tests/{name}": text for name, text in tests.items()}, time="3s", rate=10)
+    assert result.grade == "valid"
+    order = [line.split()[1:] for line in log_of(result, "adapter")]
+    assert (order[0], order[-2:]) == (["first_f"], [["eventually_e"]] * 2)
+    running: list[str] = []
+    together = set()
+    for name, step in order[1:-2]:
+        together |= {name[0] + other[0] for other in running if step == "begins"}
+        running.append(name) if step == "begins" else running.remove(name)
+    assert "pp" in together
+    assert {"as", "sa"} & together
+    assert not {"ss", "sp", "ps"} & together
+    assert sorted(path.name for path in project.iterdir()) == ["compose.yaml", "tests"]
+
+
+def test_a_singleton_runs_once_under_faults(project: Path) -> None:
+    kill = Fault(family="kill", on="app1", at="1s", lasts="1s")
+    result = simulated(project, IDLE | {"tests/singleton_driver_all": "sleep 15"}, schedule=[kill], time="3s")
+    [operation] = result.history.operations
+    [effect] = result.record.effects
+    assert (result.grade, operation.outcome) == ("valid", "ok")
+    assert operation.invoked < effect.started < operation.completed
+
+
+def test_a_test_that_never_succeeded_is_no_pass(project: Path) -> None:
+    result = simulated(project, IDLE | {"tests/singleton_driver_all": "echo no luck; exit 3", "tests/anytime_a": ":"})
+    assert result.grade == "unknown"
+    assert "singleton_driver_all never succeeded: exit code 3: no luck" in result.record.sentence
+
+
+@pytest.mark.parametrize(
+    ("script", "sentence"),
+    [
+        ("echo VIOLATION: order $ID twice; sleep 100", "order 3 twice"),
+        ("""printf '{"antithesis_assert": {"assert_type": "always", "message": "paid", "condition": false}}' \\
+            > $ANTITHESIS_OUTPUT_DIR/sdk.jsonl""", "“paid”"),
+    ],
+)  # fmt: skip
+def test_a_driver_can_fail_the_run(project: Path, script: str, sentence: str) -> None:
+    result = simulated(project, IDLE | {"tests/parallel_driver_p": f"[ $ID = 3 ] || exit 0; {script}"})
+    assert result.grade == "invalid"
+    assert sentence in result.record.sentence
+
+
+def test_services_wait_for_health_and_for_jobs(project: Path) -> None:
+    compose = """
+        x-app: &app {build: ., volumes: ["shared:/shared"]}
+        services:
+          db:
+            <<: *app
+            command: sh -c "sleep 3; echo db >> /shared/order; touch /tmp/up; sleep 10000"
+            healthcheck: {test: [CMD, test, -e, /tmp/up]}
+          migrate: {<<: *app, command: sh -c "echo migrate >> /shared/order; exit $CODE", depends_on: [db]}
+          web-2:
+            <<: *app
+            command: sh -c "cat /shared/order; ls /tmp/up; sleep 10000"
+            depends_on: {migrate: {condition: service_completed_successfully}}
+        volumes: {shared: }
+        x-splitbrain: {options: {CODE: ["0", "4"]}}
+    """
+    result = simulated(project, {"compose.yaml": compose, "tests/anytime_a": "getent hosts web-2"})
+    assert result.grade == "valid"
+    assert log_of(result, "web-2-1") == ["db", "migrate", "ls: cannot access '/tmp/up': No such file or directory"]
+    with pytest.raises(ContractError, match="migrate failed: exit code 4"):
+        simulated(project, {}, options={"CODE": "4"})
+
+
+def image(project: Path, entry: str, **config: Any) -> None:
+    files = {"etc/passwd": "root:x:0:0::/root:\napp:x:77:88::/home/app:\n", "etc/old": "", "var/data": "-> /data"}
+    upper = {"etc/.wh.old": "", "entry": entry, "opt/antithesis/test/v1/main/anytime_a": "#!/bin/sh\nid -u; cat /tmp/*"}
+    config = {"Entrypoint": ["sh", "/entry"], "Env": ["PATH=/bin"], "Volumes": {"/data": {}}, **config}
+    save(project / "images.tar", "app:1", config, layer(programs(TOOLS) | files), layer(upper))
+
+
+def test_an_image_runs_with_its_users_and_leaves_bound_folders_alone(project: Path) -> None:
+    entry = """
+        echo $0 $1 $PWD $HOME $(id -u):$(id -g) $(ls /etc) > /dev/stderr
+        : > /data/file; chown 5:6 /data/file; stat -c %u:%g /data/file > /dev/stdout
+        setpriv --reuid 9 --regid 10 --clear-groups sh -c 'echo $(id -u):$(id -g)'
+        echo changed > /bound/file; echo changed > /single; echo changed > /etc/passwd; cat /bound/file
+        echo '{"antithesis_setup": {}}' > $ANTITHESIS_SDK_LOCAL_OUTPUT; echo written by the service > /tmp/note
+        sleep 10000
+    """
+    image(project, entry, User="app", WorkingDir="/home", Cmd=["word"], Volumes={"/data": {}, "/tmp": {}})
+    service = "{image: 'app:1', volumes: ['./bound:/bound', './bound/file:/single']}"
+    compose = f"services: {{app: {service}}}\nx-splitbrain: {{images: images.tar}}"
+    result = simulated(project, {"compose.yaml": compose, "bound/file": "mine"})
+    assert result.grade == "valid"
+    assert log_of(result, "app1") == ["/entry word /home /home/app 77:88 passwd", "5:6", "9:10", "changed"]
+    assert log_of(result, "adapter")[:2] == ["anytime_a: 77", "anytime_a: written by the service"]
+    assert (project / "bound/file").read_text() == "mine"
+    [passwd] = project.parent.glob("cache/splitbrain/images/*/files/etc/passwd")
+    assert passwd.read_text().startswith("root:")
+
+
+def test_a_power_failure_undoes_names_that_absolute_paths_have_changed(project: Path) -> None:
+    entry = """
+        echo '{"antithesis_setup": {}}' > $ANTITHESIS_SDK_LOCAL_OUTPUT; : > /tmp/note
+        echo $(ls /data); [ -e /data/synced ] && exec sleep 10000
+        : > /data/old; sleep 1; : > /data/synced; sync /data/synced /data
+        : > /var/data/new; mv /data/old /var/data/moved; sleep 10000
+    """
+    image(project, entry, Volumes={"/data": {}, "/tmp": {}})
+    compose = "services: {app: {image: 'app:1'}}\nx-splitbrain: {images: images.tar}"
+    power = Fault(family="power", on="app1", at="2s", lasts="1s", delay="100ms")
+    for seed in range(8):  # The seed decides how many of the unsynced changes survive.
+        result = simulated(project, {"compose.yaml": compose}, schedule=[power], time="4s", seed=seed)
+        left = log_of(result, "app1")[-1]
+        assert left in ("old synced", "new old synced", "moved new synced")
+        if left == "old synced":
+            return
+    pytest.fail("no power failure undid both changes")
+
+
+@pytest.mark.servers
+@pytest.mark.long
+def test_the_example_loses_a_job_replays_and_is_mended(project: Path, installed: Any) -> None:
+    installed("redis")
+    assert main.run(["new", ".", "--kind", "compose"]) == 0
+    kills = [Fault(family="kill", on="worker1", at=f"{1000 + 450 * each}ms", lasts="200ms") for each in range(4)]
+    result = simulated(project, {}, schedule=kills, time="3s", rate=5)
+    assert "was accepted, and never done" in result.record.sentence
+    assert main.run(["replay", str(result.directory)]) == 1
+    assert simulated(project, {}, schedule=kills, time="3s", rate=5, options={"REMOVE": "after"}).grade == "valid"
+
+
+@pytest.mark.servers
+def test_a_bundled_workload_judges_a_database_of_the_file(project: Path, installed: Any) -> None:
+    installed("redis")
+    compose = "services: {cache: {image: redis, command: --requirepass secret}}"
+    kill = Fault(family="kill", on="cache1", at="1s", lasts="200ms")
+    result = simulated(project, {"compose.yaml": compose}, workload="set", schedule=[kill], rate=10)
+    assert result.grade == "invalid"
+    assert "lost" in result.record.sentence
