@@ -37,6 +37,11 @@ class _Track:
     learned: int = 0
     ended: dict[int, RunSites] = field(default_factory=dict)
 
+    @property
+    def delay(self) -> int:
+        """How many runs come before the first aimed one. An application begins with the cheaper, drawn runs."""
+        return 0 if self.turn == TURN else self.turn - 1
+
     def learn(self, count: float) -> None:
         while self.learned < count and self.learned in self.ended:
             self.table.add(self.ended.pop(self.learned))
@@ -83,7 +88,7 @@ class AimedJobs:
     def save(self, last: float = inf) -> None:
         """Store the tables, with the jobs up to the number `last`. Raises RunDirectoryError if that fails."""
         for place, track in self._tracks.items():
-            track.learn(inf if last == inf else (last - place) // self._tests // track.turn + 1)
+            track.learn(inf if last == inf else ((last - place) // self._tests - track.delay) // track.turn + 1)
         if self._tracks:
             write_tables(self._runs, {track.key: track.table for track in self._tracks.values()})
 
@@ -91,12 +96,13 @@ class AimedJobs:
         """The track of a job if it is aimed, and its index among the aimed jobs of its test."""
         seeds, place = divmod(number, self._tests)
         track = self._tracks.get(place)
-        index, is_drawn = divmod(seeds, TURN if track is None else track.turn)
+        index, is_drawn = divmod(seeds, TURN) if track is None else divmod(seeds - track.delay, track.turn)
         return None if is_drawn else track, index
 
 
 def _turn_of(test: Test) -> int:
-    return APPLICATIONS_TURN if catalogue.system(test.system).fault_model.application else TURN
+    system = catalogue.system(test.system, test.world, test.workload, test.options)
+    return APPLICATIONS_TURN if system.fault_model.application else TURN
 
 
 def _teachers(index: int) -> int:

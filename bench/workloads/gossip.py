@@ -70,7 +70,7 @@ def spread(test: Test, random: random.Random, add: Callable[[], Request], parts:
 
 def _for_application(test: Test, calls: Calls) -> Calls | None:
     """An application does its work in the background, so its last reads wait for all of its `liveness`."""
-    system = catalogue.system(test.system)
+    system = catalogue.system(test.system, test.world, test.workload, test.options)
     if system.database is None or not system.fault_model.application:
         return None
     groups = system.deploy(test.servers, None).groups

@@ -5,11 +5,14 @@ from pathlib import Path
 
 import pytest
 from compose_files import write
+from msgspec.structs import replace
 
 from splitbrain import Test, UsageError
 from splitbrain.bench.applications import compose_file
 from splitbrain.bench.applications.declare import hashes_of, system_of
 from splitbrain.bench.applications.service import Volume
+from splitbrain.bench.campaign.aimed_jobs import AimedJobs
+from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.definition import catalogue
 
 EVERYTHING = {
@@ -171,3 +174,10 @@ def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pyte
     assert repr(Test("compose.yaml", world="simulated", seed=1)) == (
         "Test(system='compose.yaml', workload='tests', seed=1, world='simulated')"
     )
+
+
+def test_a_search_can_aim_at_the_services(project: Path) -> None:
+    write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
+    job = Job(test=Test("compose.yaml", world="simulated", seed=1))
+    jobs = AimedJobs([job], project / "runs")
+    assert [number for number in range(16) if jobs.aimed(replace(job, number=number)).blames] == [7, 15]

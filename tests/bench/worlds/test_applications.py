@@ -137,4 +137,4 @@ def test_a_recorded_run_brings_its_python_path(tmp_path: Path, monkeypatch: pyte
 def test_an_application_is_aimed_at_in_every_eighth_run(tmp_path: Path) -> None:
     test = Test("applications:jobs", world="simulated", seed=1)
     jobs = AimedJobs([Job(test=test)], tmp_path)
-    assert [number for number in range(17) if jobs.aimed(Job(number=number, test=test)).test.plan] == [0, 8, 16]
+    assert [number for number in range(17) if jobs.aimed(Job(number=number, test=test)).test.plan] == [7, 15]
