@@ -82,6 +82,8 @@ class Point(NamedTuple):
     @property
     def place(self) -> str:
         """For example: after it created `log.7`, and before it wrote to `log.7`."""
+        if self.earlier is not None and self.earlier.words == self.step.words and self.step.call == "write":
+            return f"between two writes {self.step.words.removeprefix('wrote ')}"
         before = f"before it {self.step.words}"
         return before if self.earlier is None else f"after it {self.earlier.words}, and {before}"
 

@@ -72,24 +72,21 @@ def ending(code: int | None) -> str:
     return f"with code {code}" + (f" ({words})" if words else "")
 
 
-def tail_of(log: Path) -> str:
-    """The end of a log in one line."""
-    try:
-        text = log.read_text(errors="replace")
-    except OSError:
-        return f"see {log}"
+def tail_of(log: Path, since: int = 0) -> str:
+    """The end of a log in one line, without its first `since` bytes."""
+    text = _text_of(log, since) or ""
     lines = text.strip()[-TAIL:].splitlines()
     if len(text.strip()) > TAIL and len(lines) > 1:
         del lines[0]  # Its beginning is cut off.
     return " | ".join(filter(None, map(str.strip, lines))) or f"see {log}"
 
 
-def error_and_tail_of(log: Path) -> str:
+def error_and_tail_of(log: Path, since: int = 0) -> str:
     """The end of a log, and before it the last line that names an error, if a long trace has pushed that line out.
 
     Both are shown, because a server also logs errors that it survives.
     """
-    error, tail = error_in(log), tail_of(log)
+    error, tail = error_in(log, since), tail_of(log, since)
     return tail if not error or error.partition(" (")[0] in tail else f"{error} | … | {tail}"
 
 
@@ -107,14 +104,19 @@ def cause_of(log: Path) -> str:
     return " | ".join(line.strip() for line in lines[-LAST_LINES:])[-TAIL:] or tail_of(log)
 
 
-def error_in(log: Path) -> str:
+def error_in(log: Path, since: int = 0) -> str:
     """The last line of a log that names an error; "" if there is none."""
-    return _named(_end_of(log) or [])
+    return _named(_end_of(log, since) or [])
 
 
-def _end_of(log: Path) -> list[str] | None:
+def _end_of(log: Path, since: int = 0) -> list[str] | None:
+    text = _text_of(log, since)
+    return None if text is None else text[-LOOKED_AT:].splitlines()
+
+
+def _text_of(log: Path, since: int) -> str | None:
     try:
-        return log.read_text(errors="replace")[-LOOKED_AT:].splitlines()
+        return log.read_bytes()[since:].decode(errors="replace")
     except OSError:
         return None
 

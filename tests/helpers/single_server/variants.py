@@ -106,5 +106,6 @@ on_ipv6 = replace(system, database=Scripted(f"{sys.executable} -ISc 'import sock
 brittle = replace(system, database=Scripted("test -e started && exit 3; touch started; exec {server}"))
 forgiving = replace(system, database=Scripted("find . -type f -empty -delete; exec {server}"))
 """A power failure may leave the server's file empty. It then starts without its data, and does not crash."""
+ailing = replace(system, database=Scripted("test -e up && echo no index && exit 3; touch up; echo fine; exec {server}"))
 mapping = replace(system, database=Scripted(f"{sys.executable} -ISc '{MAP}'; exec {{server}}"))
 spinning = replace(system, database=Scripted(f"{sys.executable} -ISc '{SPIN}'; exec {{server}}"))
