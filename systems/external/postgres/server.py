@@ -20,6 +20,8 @@ create table if not exists {{schema}}.accounts (number int primary key, balance 
 insert into {{schema}}.accounts select number, {BALANCE} from generate_series(0, {ACCOUNTS - 1}) number
 on conflict do nothing;
 """
+WITHOUT_BROKEN_LOCK = 'grep -qs "^[0-9]" "$0/postmaster.pid" || rm -f "$0/postmaster.pid"; exec "$@"'
+"""After a kill in its start, PostgreSQL finds a lock file without a process id, and leaves it to the operator."""
 
 
 def program(name: str) -> Program:
@@ -75,4 +77,14 @@ def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
     }
     data = site.directory / "data"
     chosen = [word for name, value in given.items() for word in ("-c", f"{name}={value}")]
-    return [*unprivileged(), site.binary("postgres"), "-D", str(data), *chosen]
+    return [
+        "sh",
+        "-c",
+        WITHOUT_BROKEN_LOCK,
+        str(data),
+        *unprivileged(),
+        site.binary("postgres"),
+        "-D",
+        str(data),
+        *chosen,
+    ]
