@@ -64,8 +64,9 @@ class Follower:
             sightings += [Sighting(each, own[each].start()) for each in [*own][:1]]
         if not is_passed_on and len(self.kills) > 1:
             lines.append("They are not found in transfers between servers, which may encode the value in another way.")
-        timed = (*((each.sent, each) for each in transfers), *((each.time, each) for each in writes))
-        if any(len(each.data) < each.size for time, each in timed if since <= time <= self.until):
+        cut_at = [each.sent for each in transfers if len(each.data) < each.size]
+        cut_at += [each.time for each in writes if len(each.data) < each.size]
+        if any(since <= time <= self.until for time in cut_at):
             lines.append("Of some large transfers or writes, only the first bytes were searched.")
         value, begun = show(written(write), 40), self.clock.at(since)
         heading = f"The bytes of {value}, from {client}'s {keyed_request(write)} at {begun} to the violation"

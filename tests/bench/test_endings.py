@@ -162,7 +162,7 @@ def test_a_journal_is_made_whole_once_there_is_space(tmp_path: Path, monkeypatch
 def test_ctrl_c_after_the_verdict_does_not_change_it(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    def interrupted(*_: object) -> str:
+    def interrupted(*_: object, **__: object) -> str:
         raise KeyboardInterrupt
 
     monkeypatch.setattr("splitbrain.reports.page.render", interrupted)
@@ -291,9 +291,9 @@ class Named:
     def __set_name__(self, owner, name):
         signal.raise_signal(signal.SIGINT)
 
-def render(*arguments, render=page.render):
+def render(*arguments, render=page.render, **named):
     {code}
-    return render(*arguments)
+    return render(*arguments, **named)
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 page.render = render

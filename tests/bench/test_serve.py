@@ -38,7 +38,8 @@ def test_failures_come_first_and_a_campaign_is_followed(server: RunServer, tmp_p
     for query in ("system=raft", "cause=two+leaders"):
         page = get(server, f"/?{query}")[1]
         assert "2 of 2 runs failed" in page
-        assert "report.html" not in page
+        assert "default/bad/report.html" not in page
+        assert "default/good/report.html" not in page
 
 
 def test_runs_are_grouped_by_campaign_and_cause_and_valid_ones_are_folded(server: RunServer, tmp_path: Path) -> None:

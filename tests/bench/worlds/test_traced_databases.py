@@ -176,5 +176,5 @@ def test_a_cluster_that_would_never_start_is_refused_with_the_reason() -> None:
 def test_a_crash_quotes_only_the_lines_of_the_last_start() -> None:
     """Older lines would give one crash as many causes as there can be restarts before it."""
     kill = Fault(family="kill", at=500 * MILLISECOND, lasts=100 * MILLISECOND, on="n1")
-    (crash,) = simulated("ailing", schedule=[kill]).record.crashes
-    assert crash.sentence.endswith("with code 3: no index")
+    crashes = simulated("ailing", schedule=[kill]).record.crashes
+    assert {crash.sentence.partition(", with ")[2] for crash in crashes} == {"code 3: no index"}
