@@ -33,7 +33,8 @@ class Symptom:
 class Cause:
     """One thing to fix. The sentence, the story and the picture are those of the first example, shrunk if possible.
 
-    `facts` are pairs of a label and a text. `remedy` is a command that shrinks the run, if that is still to be done.
+    `mark` is its status, such as `new`, in the colour `tone`. `facts` are pairs of a label and a text. `remedy` is a
+    command that shrinks the run, if that is still to be done.
     """
 
     anchor: str
@@ -43,7 +44,8 @@ class Cause:
     grade: str
     failed: bool
     count: int
-    marks: Sequence[str]
+    mark: str
+    tone: str
     needs: str
     function: str
     sentence: str
@@ -54,20 +56,23 @@ class Cause:
     evidence: Sequence[str]
     picture: Picture | None
     command: str
+    is_shrunk: bool
     remedy: str
     examples: Sequence[Example]
     others: Sequence[Symptom]
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Absence:
-    """A cause of the last campaign that this one did not have."""
+    """An open cause of earlier campaigns that this one did not have. `report` is a link to its example, or ""."""
 
     name: str
     options: str
     sentence: str
-    status: str
+    mark: str
+    tone: str
     evidence: str
+    report: str
 
 
 @dataclass(frozen=True)
@@ -80,6 +85,7 @@ class Variant:
     options: str
     passed: int
     failed: int
+    known: int
     undecided: int
     causes: Sequence[Cause] = ()
     shared: Sequence[tuple[Cause, int]] = ()
@@ -99,24 +105,21 @@ class SystemResults:
     def shares_sentence(self) -> str:
         return shares_sentence(self.shares)
 
-    @property
-    def failed(self) -> str:
-        """The name of the system if a test failed, with the options if they are those of all failures; else ""."""
-        options = [each.options for each in self.variants if each.failed]
-        return "" if not options else f"{self.name} ({options[0]})" if options[1:] == [] and options[0] else self.name
-
 
 @dataclass(frozen=True)
 class Overview:
     """The content of the page. `kinds` are the rows of the table of all tests, under its `columns`.
 
+    `title` counts the causes, and `outcome` and `grades` count the runs.
     `previous` is the name of the last campaign, "" if there was none.
     `times` has, for equal parts of the campaign, a title and the numbers of tests that passed, failed, or did neither.
     """
 
     name: str
     extent: str
-    sentence: str
+    title: str
+    outcome: str
+    grades: str
     systems: Sequence[SystemResults]
     causes: Sequence[Cause]
     more_causes: int
@@ -126,16 +129,6 @@ class Overview:
     kinds: Sequence[Sequence[str]]
     times: Sequence[tuple[str, tuple[int, int, int]]]
     origin: str
-
-    @property
-    def title(self) -> str:
-        """The result of the campaign in a few words."""
-        failed = [each.failed for each in self.systems if each.failed]
-        if failed:
-            return f"{failed[0]} failed" if len(failed) == 1 else f"{len(failed)} of {len(self.systems)} systems failed"
-        if any(each.undecided for system in self.systems for each in system.variants):
-            return "No test failed, but some had no verdict"
-        return "All tests passed" if self.systems else "No test has ended"
 
 
 def render_overview(overview: Overview) -> str:

@@ -17,6 +17,7 @@ def sites_of(result: RunResult) -> RunSites | None:
         tried=tuple(place.site for place in places),
         interrupted=tuple(sorted({place.operation for place in places})),
         blamed=() if aim is None else aim.blamed,
+        needs_earlier_faults=aim is not None and bool(aim.blamed) and not aim.only,
         has_sites=bool(result.file_operations),
         minds_idle=any(crash.excuse == "idle" for crash in record.crashes),
     )

@@ -4,18 +4,20 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 from splitbrain.nemesis.family import FAMILIES, Family
 from splitbrain.reports.cause import finder_of
 
 from .explanation import Explanation, explanation_of
+from .memory import Status
 from .row import Row
-from .tally import Group, Kind, Tally
+from .tally import Group, Kind, Symptom, Tally
 
 NETWORK: Final = {"partition", "pause", "messages", "old-messages", "packets", "links", "cpu", "clients"}
 """Faults that only lose, delay or repeat messages, by the first word of their family."""
 
+T = TypeVar("T")
 PlaceOf = Callable[[Row], Path | None]
 """Finds the directory in which a test is kept."""
 
@@ -35,12 +37,20 @@ class Cause:
     parts: tuple[Part, ...]
 
     @property
+    def symptom(self) -> Symptom:
+        return self.parts[0].group.symptom
+
+    @property
     def system(self) -> str:
-        return self.parts[0].group.symptom.system
+        return self.symptom.system
+
+    @property
+    def system_name(self) -> str:
+        return self.parts[0].group.system_name
 
     @property
     def bug(self) -> str | None:
-        return self.parts[0].group.symptom.bug
+        return self.symptom.bug
 
     @property
     def name(self) -> str:
@@ -48,7 +58,7 @@ class Cause:
 
     @property
     def full_name(self) -> str:
-        return f"{self.system}: {self.name}"
+        return f"{self.system_name}: {self.name}"
 
     @property
     def other_names(self) -> list[str]:
@@ -67,12 +77,22 @@ class Cause:
         return sum(part.group.count for part in self.parts)
 
     @property
+    def repeats(self) -> int:
+        return sum(part.group.repeats for part in self.parts)
+
+    @property
     def kinds(self) -> Counter[Kind]:
-        return sum((part.group.kinds for part in self.parts), Counter())
+        return _sum(part.group.kinds for part in self.parts)
 
     @property
     def tests(self) -> Counter[int]:
-        return sum((part.group.tests for part in self.parts), Counter())
+        return _sum(part.group.tests for part in self.parts)
+
+    @property
+    def options(self) -> str:
+        """The options of its tests; "" if none has any."""
+        options = sorted({kind.options for kind in self.kinds})
+        return "; ".join(each or "no options" for each in options) if any(options) else ""
 
     @property
     def families(self) -> frozenset[str]:
@@ -81,7 +101,7 @@ class Cause:
 
     @property
     def new(self) -> bool:
-        """Whether the last campaign had none of its symptoms."""
+        """Whether there were earlier campaigns, and none of its symptoms was open."""
         return all(part.group.new for part in self.parts)
 
     @property
@@ -91,6 +111,13 @@ class Cause:
     @property
     def failed(self) -> bool:
         return self.parts[0].group.failed
+
+    @property
+    def status(self) -> Status:
+        """In the first campaign of a name, every failure has the status `new`."""
+        if self.known or not self.failed:
+            return "known" if self.known else "no verdict"
+        return "still there" if any(part.group.is_old for part in self.parts) else "new"
 
 
 def causes_of(tally: Tally, place_of: PlaceOf) -> list[Cause]:
@@ -160,6 +187,14 @@ def _kinds(families: Iterable[Family]) -> set[str]:
     """The kinds of these faults. Those of the network do not count, since messages are late without any fault too."""
     kinds = {"kill" if FAMILIES[family].kills else family.partition(".")[0] for family in families}
     return kinds - NETWORK
+
+
+def _sum(counters: Iterable[Counter[T]]) -> Counter[T]:
+    """Unlike `+`, this keeps the keys with the count 0, which only repeats have had."""
+    total: Counter[T] = Counter()
+    for each in counters:
+        total.update(each)
+    return total
 
 
 def _rank(cause: Cause) -> tuple[bool, bool, bool, int, str]:

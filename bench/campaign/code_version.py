@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
+from ..definition import catalogue
 from ..definition.own_files import hashes
 from ..driving.preparation import provenance_of
 from ..worlds.provenance import Provenance, differences
@@ -18,6 +19,11 @@ def code_of(tests: Iterable[Job]) -> dict[str, Provenance]:
         provenance = found.get(system) or provenance_of(job.test)
         found[system] = replace(provenance, files=provenance.files | hashes(job.test))  # Workloads and programs vary.
     return dict(sorted(found.items()))
+
+
+def names_of(tests: Iterable[Job]) -> dict[str, str]:
+    """The name by which people know each system: `store` for `tested:system`, if it is declared so."""
+    return {system: catalogue.declared_name(system) for system in sorted({job.test.system for job in tests})}
 
 
 def changes(before: Mapping[str, Provenance], now: Mapping[str, Provenance]) -> Iterator[str]:

@@ -21,6 +21,8 @@ KEEPING: Final = 10
 """To keep and explain a failing run takes about so many times as long as the run."""
 SHRINKING: Final = 60
 """The same for shrinking it."""
+MEASURING: Final = 8
+"""The same for running its plan with other seeds."""
 MOST_RESERVED: Final = 0.5
 """Tests get at least the other part of a campaign's time."""
 
@@ -41,9 +43,10 @@ class Keeping:
         needed = []
         for group in self.tally.groups.values() if self.examples else ():
             row = group.examples[0]
-            if not self.plan.tests[row.number % len(self.plan.tests)].alone:
+            if not self.plan.job_of(row).alone:
                 shrinking = min(SHRINKING * row.seconds, self.shrink_seconds) if group.failed else 0.0
-                needed.append(shrinking + KEEPING * row.seconds * len(group.examples))
+                measuring = MEASURING * row.seconds * group.failed
+                needed.append(shrinking + measuring + KEEPING * row.seconds * len(group.examples))
         in_parallel = max(sum(needed) / max(1, self.at_once), max(needed, default=0.0))
         return min(in_parallel, MOST_RESERVED * (self.plan.seconds or 0))
 
@@ -91,9 +94,8 @@ def place_of(directory: Path, plan: Plan, row: Row) -> Path:
     return place(directory.parent, directory.name, plan.job_of(row).test)
 
 
-def put_in_place(directory: Path, plan: Plan, row: Row) -> None:
+def put_in_place(row: Row, where: Path) -> None:
     """Move an example to where it belongs: it was written beside one that was cut short there."""
-    where = place_of(directory, plan, replace(row, directory=""))
     if row.directory and Path(row.directory) != where:
         shutil.rmtree(where, ignore_errors=True)
         Path(row.directory).rename(where)

@@ -33,7 +33,7 @@ def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
     tests = [_columns_of(job.test) for job in read_about(Path(directory)).plan.tests]
     rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
     names = dict.fromkeys((*Row.__struct_fields__, "passed", *TESTED, *(name for test in tests for name in test)))
-    del names["version"], names["tested"], names["arcs"], names["sites"]
+    del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"]
     records = [tests[row.number % len(tests)] | asdict(row) | _outcome(row) for row in rows]
     return pd.DataFrame(records, columns=list(names))
 

@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import replace as changed
 from math import inf
 from pathlib import Path
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
@@ -23,6 +24,8 @@ from ..driving.replay_command import command, replay_command
 from ..run import Progress, RunResult, keep, run
 from ..worlds.choice import kind_of_test
 from .row import ERROR, NOT_STARTED, Arcs, Row
+
+OUT_OF_TIME: Final = "the time of the campaign ran out"
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,7 +85,7 @@ def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable
         if tell is not None:
             tell(result)
         if job.shrink_seconds:
-            _shrink(job, result, time.monotonic() - begun)
+            row = replace(row, shrinking=_shrink(job, result, time.monotonic() - begun))
     return replace(
         row,
         started=round(started, 3),
@@ -139,13 +142,22 @@ def _kept(job: Job, result: RunResult, wanted: Path, progress: Callable[[Progres
     return keep(changed(result, record=replace(result.record, command=replay_command(wanted))), wanted)
 
 
-def _shrink(job: Job, result: RunResult, seconds_to_keep: float) -> None:
-    """Shrink a run that has failed. The smallest run must be explained and kept too, which takes less time."""
+def _shrink(job: Job, result: RunResult, seconds_to_keep: float) -> str:
+    """Shrink a run that has failed, and return why that ended early; "" if it did not.
+
+    The smallest run must be explained and kept too, which takes less time.
+    """
     from ..shrinking.smallest import keep_smallest  # Most jobs do without it.
 
+    if not result.found_by or result.directory is None or result.unwritten:
+        return "the run could not be kept"
     left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
-    if result.found_by and result.directory is not None and not result.unwritten and left > 0:
-        keep_smallest(result, result.directory, job.shrink_seconds, lambda _: None, wall_seconds=left)
+    if left <= 0:
+        return OUT_OF_TIME
+    smallest, finished = keep_smallest(result, result.directory, job.shrink_seconds, lambda _: None, wall_seconds=left)
+    if finished:
+        return "" if smallest else "no changed run failed in the same way"
+    return OUT_OF_TIME if left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short for it"
 
 
 def without_result(job: Job, grade: str, sentence: str) -> Row:

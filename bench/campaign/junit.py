@@ -1,59 +1,75 @@
-"""A campaign as JUnit's XML, which servers for continuous integration show: a test case for each kind and cause."""
+"""A campaign as JUnit's XML, which servers for continuous integration show: a test case for each cause."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from splitbrain.reports.summary import violation_lines
 from splitbrain.reports.words import plain, printable
 
-from .causes import Cause, PlaceOf, causes_of
-from .tally import Kind, Tally
+from .causes import Cause
+from .memory import Remembered, Status
+from .tally import Kind
+from .triage import Triage
+from .words import absence, counted_name, mark, repeated
+
+TAGS: Final[Mapping[Status, str]] = {"known": "skipped", "not tested": "skipped", "gone": "system-out"}
+"""The element in the case of a cause with this status. All other causes are failures."""
 
 
-def junit(name: str, tally: Tally, place_of: PlaceOf = lambda _: None, *, interrupted: bool = False) -> str:
-    """The file. A case is green only if all of its runs passed, and skipped if all other runs have known causes."""
-    causes = causes_of(tally, place_of)
-    cases = [_of_kind(kind, grades, causes) for kind, grades in sorted(tally.kinds.items())]
-    cases += _of_causes(causes)
+def junit(name: str, triage: Triage, *, interrupted: bool = False) -> str:
+    """The file. Besides the causes, it has a green case for each kind of test whose runs have all passed."""
+    tally = triage.tally
+    with_cause = {kind for cause in triage.causes for kind in cause.kinds}
+    cases = [
+        _of_kind(kind, tally.name_of(kind.system), grades.total())
+        for kind, grades in sorted(tally.kinds.items())
+        if kind not in with_cause
+    ]
+    cases += _of_causes(triage)
     if interrupted:
         cases.append(case := Element("testcase", classname=plain(name), name="all tests have run"))
         SubElement(case, "failure", message=f"interrupted after {tally.count:,} of the tests")
     outcomes = Counter(outcome.tag for case in cases for outcome in case)
     size = {"tests": str(len(cases)), "failures": str(outcomes["failure"]), "time": f"{tally.ended:.3f}"}
     suites = Element("testsuites", {"name": plain(name), **size})
-    SubElement(suites, "testsuite", {"name": plain(name), "skipped": str(outcomes["skipped"]), **size}).extend(cases)
+    suite = SubElement(suites, "testsuite", {"name": plain(name), "skipped": str(outcomes["skipped"]), **size})
+    suite.extend(cases)
+    SubElement(suite, "system-out").text = ": ".join(filter(None, (triage.headline, tally.outcome)))
     indent(suites)
     return tostring(suites, encoding="unicode") + "\n"
 
 
-def _of_kind(kind: Kind, grades: Counter[str], causes: Sequence[Cause]) -> Element:
-    case = Element("testcase", classname=plain(kind.system), name=plain(", ".join(filter(None, kind[1:]))))
-    if own := [(cause, cause.kinds[kind]) for cause in causes if kind in cause.kinds]:
-        _add_failure(case, own)
-    SubElement(case, "system-out").text = ", ".join(f"{count} {grade}" for grade, count in sorted(grades.items()))
+def _of_kind(kind: Kind, system: str, runs: int) -> Element:
+    case = Element("testcase", classname=plain(system), name=plain(", ".join(filter(None, kind[1:]))))
+    SubElement(case, "system-out").text = f"{runs} valid"
     return case
 
 
-def _of_causes(causes: Sequence[Cause]) -> Iterator[Element]:
+def _of_causes(triage: Triage) -> Iterator[Element]:
     """A case for each cause. Equal names get numbers, because CI servers show only one case of a name."""
     taken: Counter[tuple[str, str]] = Counter()
-    for cause in causes:
+
+    def case(cause: Cause | Remembered, status: Status, message: str, lines: Iterable[str]) -> Element:
         name = plain(f"{cause.name}, bug {cause.bug}" if cause.bug else cause.name)
-        taken[cause.system, name] += 1
-        number = taken[cause.system, name]
-        case = Element("testcase", classname=plain(cause.system), name=name if number == 1 else f"{name} ({number})")
-        _add_failure(case, [(cause, cause.count)])
-        yield case
+        taken[cause.system_name, name] += 1
+        number = taken[cause.system_name, name]
+        made = Element("testcase", classname=plain(cause.system_name), name=name + f" ({number})" * (number > 1))
+        tag = TAGS.get(status, "failure")
+        outcome = SubElement(made, tag, {} if tag == "system-out" else {"message": message})
+        outcome.text = "\n".join(map(printable, filter(None, lines)))
+        return made
 
-
-def _add_failure(case: Element, causes: Sequence[tuple[Cause, int]]) -> None:
-    """Add the causes, each with its number of runs. Unknown causes come first."""
-    first, count = causes[0]
-    message = f"{count} × {first.explanation.row.grade}: {plain(first.explanation.sentence)}"
-    failure = SubElement(case, "skipped" if first.known else "failure", message=message)
-    lines = (line for cause, count in causes for line in (f"{count} × {cause.full_name}", *_example(cause)))
-    failure.text = "\n".join(map(printable, lines))
+    for cause in triage.causes:
+        shown = cause.explanation
+        message = f"{f'{cause.count} × ' if cause.count else ''}{shown.row.grade}: {plain(shown.sentence)}"
+        title = ", ".join(filter(None, (counted_name(cause), mark(triage, cause))))
+        tests = cause.options and f"with {cause.options}"
+        yield case(cause, triage.status(cause), message, (title, tests, repeated(cause), *_example(cause)))
+    for each in triage.absent:
+        message = f"{each.status}: {plain(each.cause.examples[0].sentence)}"
+        yield case(each.cause, each.status, message, (f"{each.status}: {each.cause.full_name}", *absence(each)))
 
 
 def _example(cause: Cause) -> Iterator[str]:

@@ -8,7 +8,7 @@ from splitbrain.reports.assertions import shares_sentence
 from splitbrain.reports.words import plain, printable
 
 from .triage import Triage
-from .words import absence, counted, marks, needs, options_of, table, tested_sentence
+from .words import absence, counted_name, faults, mark, repeated, table, tested_sentence
 
 LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|[\w./-]*:[\w+-]+:)+"
 """Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
@@ -20,24 +20,29 @@ def markdown(name: str, triage: Triage) -> str:
     tally = triage.tally
     head, *rows = table(tally)
     alignment = ["---"] * len(tally.headings) + ["---:"] * len(tally.columns)
-    lines = [f"## {_cell(name)}: {counted(tally)}", "", _row(head), _row(alignment)]
+    heading = "; ".join(filter(None, (triage.headline or tally.outcome, triage.shortfall)))
+    outcome = [f"{tally.outcome}.", ""] if triage.headline else []
+    lines = [f"## {_cell(name)}: {heading}", "", *outcome, _row(head), _row(alignment)]
     lines += [_row(row) for row in rows]
     for system, tested in sorted(tally.by_system.items()):
-        lines += ["", _cell(system) + ": " + _escaped(printable(tested_sentence(tested)))]
+        lines += ["", _cell(tally.name_of(system)) + ": " + _escaped(printable(tested_sentence(tested)))]
     for system, shares in tally.assertions.items():
-        lines += ["", f"Assertions of {_cell(system)}: {shares_sentence(shares)}", ""]
+        lines += ["", f"Assertions of {_cell(tally.name_of(system))}: {shares_sentence(shares)}", ""]
         lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
     for system, branches in tally.coverage.items():
-        lines += ["", f"Coverage of {_cell(system)}: {branches.sentence}"]
+        lines += ["", f"Coverage of {_cell(tally.name_of(system))}: {branches.sentence}"]
     for cause in triage.causes:
         shown = cause.explanation
-        said = "".join(f", {mark}" for mark in marks(cause, compared=triage.comparison is not None))
-        tests = f" (with {_cell(options_of(cause))})" if any(kind.options for kind in cause.kinds) else ""
-        lines += ["", f"**{cause.count:,} × {_cell(cause.full_name)}**{tests}{said}", "", _cell(shown.sentence)]
-        lines += ["", f"Faults needed: {_escaped(needs(cause))}"] if cause.failed else []
+        tests = f" (with {_cell(cause.options)})" if cause.options else ""
+        title = ", ".join(filter(None, (f"**{_cell(counted_name(cause))}**{tests}", mark(triage, cause))))
+        lines += ["", title, "", _cell(shown.sentence)]
+        lines += ["", f"{repeated(cause)}."] if cause.repeats else []
+        lines += ["", _escaped(": ".join(fact))] if (fact := faults(cause)) else []
         lines += ["", f"    {printable(shown.first_command)}"]
     for each in triage.absent:
-        lines += ["", f"{each.status.capitalize()}: {_cell(each.cause.full_name)}. {absence(each)}"]
+        tests = f" (with {_cell(each.cause.options)})" if each.cause.options else ""
+        evidence = _escaped(printable(" ".join(absence(each))))
+        lines += ["", f"**{_cell(each.cause.full_name)}**{tests}, {each.status}", "", evidence]
     return "\n".join(lines) + "\n"
 
 

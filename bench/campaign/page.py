@@ -1,7 +1,7 @@
 """Collects the content of a campaign's page from the campaign's directory."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
@@ -12,17 +12,17 @@ from splitbrain.reports.picture import picture_of
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.words import counted as number_of
 
-from ..directories.names import REPORT
+from ..directories.names import REPORT, SMALLEST
 from ..driving.replay_command import replay_command
 from ..exits import INVALID
 from .causes import Cause, Part
 from .examples import place_of
+from .memory import tone_of
 from .plan import Plan
-from .previous import Absent
 from .row import Row
 from .store import read_rows
-from .triage import Triage
-from .words import absence, counted, length, marks, needs, options_of, table, tested_sentence
+from .triage import Absent, Triage
+from .words import absence, counted, faults, length, mark, needs, repeated, table, tested_sentence
 
 PAGE: Final = "index.html"
 MOST: Final = 500
@@ -31,27 +31,35 @@ PARTS: Final = 60
 """Into how many equal parts the time of the campaign is cut."""
 
 
-def overview(directory: Path, plan: Plan, triage: Triage, spent: str, origin: str) -> view.Overview:
-    """The page of a campaign. `spent` is its length in words, and `origin` says which code ran it."""
+def overview(
+    directory: Path, plan: Plan, triage: Triage, spent: str, origin: str, shrinking: Callable[[Row], str]
+) -> view.Overview:
+    """The page of a campaign. `spent` is its length in words, and `origin` says which code ran it.
+
+    `shrinking` says for an example why shrinking ended early or did not begin.
+    """
     tally, causes = triage.tally, triage.causes[:MOST]
-    cards = [(cause, _card(directory, plan, triage, cause, number)) for number, cause in enumerate(causes, 1)]
+    cards = [(cause, _card(directory, plan, triage, cause, n, shrinking)) for n, cause in enumerate(causes, 1)]
     systems = []
     for system in dict.fromkeys((*(cause.system for cause in causes), *sorted(kind.system for kind in tally.kinds))):
         own = [(cause, card) for cause, card in cards if cause.system == system]
-        variants = [_variant(plan, options, grades, own) for options, grades in tally.variants(system).items()]
+        grades = {kind.options: Counter[str]() for cause, _ in own for kind in cause.kinds} | tally.variants(system)
+        variants = [_variant(plan, options, each, own) for options, each in grades.items()]
         tested = tested_sentence(tally.by_system[system]) if system in tally.by_system else ""
         shares = tally.assertions.get(system, ())
-        systems.append(view.SystemResults(system, variants, tested, tally.coverage.get(system), shares))
+        systems.append(view.SystemResults(tally.name_of(system), variants, tested, tally.coverage.get(system), shares))
     planned = "" if plan.size in (None, tally.count) else f" of {plan.size:,}"
     return view.Overview(
         name=directory.name,
         extent=f"{tally.count:,}{planned} tests in {spent}",
-        sentence=counted(tally),
+        title="; ".join(filter(None, (triage.headline or _without_causes(tally.count), triage.shortfall))),
+        outcome=tally.outcome,
+        grades=counted(tally),
         systems=systems,
         causes=[card for _, card in cards],
         more_causes=len(triage.causes) - len(causes),
-        previous="" if triage.comparison is None else triage.comparison.before.directory.name,
-        absent=[_absence(each) for each in triage.absent[:MOST]],
+        previous=triage.previous,
+        absent=[_absence(directory, each) for each in triage.absent[:MOST]],
         columns=table(tally)[0],
         kinds=table(tally)[1:],
         times=_times(directory, tally.ended),
@@ -68,25 +76,35 @@ def redirect_to(directory: Path) -> str:
     )
 
 
+def _without_causes(tests: int) -> str:
+    return "All tests passed" if tests else "No test has ended"
+
+
 def _variant(plan: Plan, options: str, grades: Counter[str], cards: Sequence[tuple[Cause, view.Cause]]) -> view.Variant:
     """The tests of a system with these options. `cards` are those of all causes of the system."""
     variants = plan.variants
-    own, shared = [], []
+    own, shared, known, failed = [], [], 0, 0
     for cause, card in cards:
         count = sum(count for kind, count in cause.kinds.items() if kind.options == options)
+        known += count * cause.known
+        failed += count * (cause.failed and not cause.known)
         if variants[cause.explanation.row.number % len(variants)] == options:
             own.append(card)
         elif count:
             shared.append((card, count))
-    passed, failed = grades["valid"], grades["invalid"] + grades["crashed"]
-    return view.Variant(options, passed, failed, grades.total() - passed - failed, own, shared)
+    undecided = grades.total() - grades["valid"] - failed - known
+    return view.Variant(options, grades["valid"], failed, known, undecided, own, shared)
 
 
-def _card(directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int) -> view.Cause:
+def _card(
+    directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int, shrinking: Callable[[Row], str]
+) -> view.Cause:
     shown = cause.explanation
     violation = None if shown.results is None else shown.results.violation
-    is_done = shown.is_shrunk and shown.needs is not None
-    can_shrink = cause.failed and not is_done and not plan.job(shown.row.number).alone
+    unfinished = shrinking(shown.row)
+    is_done = shown.is_shrunk and shown.needs is not None and not unfinished
+    can_shrink = cause.failed and not is_done and not plan.job_of(shown.row).alone
+    run = shown.report and shown.report.parent / (SMALLEST if shown.is_shrunk else "")
 
     def example(row: Row) -> view.Example:
         report = place_of(directory, plan, row) / REPORT
@@ -98,61 +116,72 @@ def _card(directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int
     return view.Cause(
         anchor=f"cause-{number}",
         name=cause.name,
-        system=cause.system,
-        options=options_of(cause) if any(kind.options for kind in cause.kinds) else "",
+        system=cause.system_name,
+        options=cause.options,
         grade=shown.row.grade,
         failed=cause.failed,
         count=cause.count,
-        marks=marks(cause, compared=triage.comparison is not None),
-        needs=needs(cause).partition(";")[0] if cause.failed else "",
+        mark=mark(triage, cause),
+        tone=tone_of(triage.status(cause)),
+        needs=needs(cause),
         function=shown.function,
         sentence=shown.sentence,
-        facts=list(_facts(plan, triage, cause)),
+        facts=list(_facts(plan, triage, cause, unfinished)),
         story=shown.story,
         suspects=shown.suspects,
         clock=TimeFormat(shown.results.record.started_at if shown.results else 0, 4),
         evidence=violation.evidence if violation else (),
         picture=picture_of(shown.story, violation),
         command=shown.command,
-        remedy=replay_command(shown.report.parent, "shrink") if can_shrink and shown.report else "",
+        is_shrunk=shown.is_shrunk,
+        remedy=replay_command(run, "shrink") if can_shrink and run else "",
         examples=[example(row) for row in cause.parts[0].group.examples],
         others=[symptom(part) for part in cause.parts[1:]],
     )
 
 
-def _facts(plan: Plan, triage: Triage, cause: Cause) -> Iterator[tuple[str, str]]:
-    runs = sum(triage.tally.runs[place].count for place in cause.tests)
+def _facts(plan: Plan, triage: Triage, cause: Cause, unfinished: str) -> Iterator[tuple[str, str]]:
+    runs = sum(triage.tally.runs[place].count for place in cause.tests if place in triage.tally.runs)
     workloads = ", ".join(sorted({kind.workload for kind in cause.kinds}))
-    faults = "; ".join(sorted({kind.faults for kind in cause.kinds}))
-    yield "How often", f"{cause.count:,} of {number_of(runs, 'run')} with the workload {workloads} and faults {faults}"
-    if triage.comparison is not None:
-        count, runs = triage.comparison.frequency_before(cause)
-        yield "Last time", f"{count:,} of {number_of(runs, 'run')}" if runs else "these tests did not run"
+    chosen = "; ".join(sorted({kind.faults for kind in cause.kinds}))
+    often = f"{cause.count:,} of {number_of(runs, 'run')} with the workload {workloads} and faults {chosen}"
+    yield "How often", "; ".join(filter(None, (often, repeated(cause))))
+    if earlier := triage.earlier.get(cause.symptom):
+        count, runs = earlier.frequency
+        yield "Before", f"{count:,} of {number_of(runs, 'run')}, last in the campaign {earlier.last_seen}"
     if cause.failed:
-        yield "Faults needed", needs(cause)
-        yield "Example", _size(plan, cause)
+        yield from filter(None, [faults(cause)])
+        yield "Example", _size(plan, cause, unfinished)
 
 
-def _size(plan: Plan, cause: Cause) -> str:
-    """How far the example was shrunk, or why it was not."""
+def _size(plan: Plan, cause: Cause, unfinished: str) -> str:
+    """How far the example was shrunk, or why it was not. `unfinished` is the reason that shrinking itself gives."""
     shown = cause.explanation
     if shown.results is not None and shown.recorded_size is not None:
         is_smaller = shown.results.size != shown.recorded_size
         size = shrinkage(shown.results.size, shown.recorded_size) if is_smaller else "It could not be made smaller"
-        return size if shown.needs is not None else f"{size}; then shrinking stopped early"
-    if plan.job(shown.row.number).alone:
+        return f"{size}; then shrinking stopped, because {unfinished}" if unfinished else size
+    if plan.job_of(shown.row).alone:
         return "Not shrunk, because a run in real time cannot be repeated exactly"
     if shown.report is None:
         return "Not shrunk, because no run was kept"
     if shown.results is None:
         return "Not shrunk, because a repeat did not fail in the same way"
-    return "Not shrunk: shrinking was turned off, or found no smaller run in its time"
+    return f"Not shrunk, because {unfinished}" if unfinished else "Not shrunk"
 
 
-def _absence(absent: Absent) -> view.Absence:
-    cause = absent.cause
-    options = options_of(cause) if any(kind.options for kind in cause.kinds) else ""
-    return view.Absence(cause.full_name, options, cause.explanation.sentence, absent.status, absence(absent))
+def _absence(directory: Path, absent: Absent) -> view.Absence:
+    cause, example = absent.cause, absent.cause.examples[0]
+    is_kept = example.directory and (directory.parent / example.directory / REPORT).exists()
+    return view.Absence(
+        name=cause.full_name,
+        options=cause.options,
+        sentence=example.sentence,
+        mark=absent.status,
+        tone=tone_of(absent.status),
+        evidence=" ".join(absence(absent)),
+        report=quote(f"../{example.directory}/{REPORT}") if is_kept else "",
+    )
 
 
 def _times(directory: Path, ended: float) -> list[tuple[str, tuple[int, int, int]]]:

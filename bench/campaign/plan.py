@@ -12,7 +12,7 @@ from splitbrain.reports.words import duration, variant
 from ..definition import arguments
 from ..definition.test import OPTIONS, Test
 from .job import Job
-from .row import Row
+from .row import Repeat, Row
 
 SHOWN: Final = ("system", "workload", "faults", "bug", "options")
 """The fields of a test that a campaign's table always shows."""
@@ -53,7 +53,10 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
     def job_of(self, row: Row) -> Job:
         """The job that repeats the run of a row."""
-        job = self.job(row.number)
+        if isinstance(row, Repeat):
+            job = replace(self.tests[row.number % len(self.tests)], number=row.number, test=row.test)
+        else:
+            job = self.job(row.number)
         return job if row.plan is None else replace(job, test=replace(job.test, options=row.options, plan=row.plan))
 
     def left(self, done: Container[int]) -> Iterator[Job]:

@@ -1,15 +1,17 @@
 """The stored result of one test of a campaign, which is one line of `results.jsonl`."""
 
-from typing import Final, TypeAlias
+from typing import Final, Literal, TypeAlias
 
 import msgspec
 
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.assertions import Assertion
+from splitbrain.reports.cause import name_of
 from splitbrain.reports.record import Grade
 from splitbrain.reports.sites import RunSites
 from splitbrain.reports.tested import Tested
 
+from ..definition.test import Test
 from ..exits import BAD_INPUT, OWN_ERROR, of_grade
 
 VERSION: Final = 1
@@ -28,6 +30,9 @@ was a run to grade."""
 Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
 """For each file, the pairs of lines of which the second one ran right after the first, as coverage.py has them."""
 
+Repeated: TypeAlias = Literal["example", "plan", "test", "measure"]
+"""A repeat runs an example itself, its plan with another seed, or today's test in its place. Or it measures a plan."""
+
 
 class Row(msgspec.Struct, frozen=True, kw_only=True):
     """One test, and what came of it.
@@ -40,8 +45,9 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     `tested` is None if the test came to no result, or was stored without it. `arcs` is None unless coverage
     was measured; a stored row has only those that no earlier row of its system has. `run_warnings` are the warnings
     that the run alone would have printed. `sites` are those of simulated servers. `plan` is that of an aimed run that
-    did not pass, because its seed alone does not repeat it. `formerly` is the cause that earlier versions gave to
-    this run, if its anomaly has a more exact name now.
+    did not pass, because its seed alone does not repeat it. Only a job that shrinks has `shrinking`, which says why
+    that ended early, and is "" if it did not. `formerly` is the cause that earlier versions gave to this run, if its
+    anomaly has a more exact name now.
     """
 
     version: int = VERSION
@@ -74,11 +80,17 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     sites: RunSites | None = None
     plan: Plan | None = None
     formerly: str = ""
+    shrinking: str | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def exit_code(self) -> int:
         """That of the test alone."""
         return {NOT_STARTED: BAD_INPUT, ERROR: OWN_ERROR}.get(self.grade) or of_grade(self.grade)
+
+    @property
+    def name(self) -> str:
+        """The invariant or the anomaly of its cause."""
+        return name_of(self.cause, self.found_by)
 
     @property
     def place(self) -> str:
@@ -96,3 +108,17 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
         In a campaign, only a run in real time has a directory. It comes last, because it cannot be shrunk.
         """
         return bool(self.directory), self.operations, self.faults_hit, self.seed
+
+
+class Repeat(Row, frozen=True, kw_only=True):
+    """A run that is not in the plan, which is one line of `repeats.jsonl`. It `repeats` a part `of` an example."""
+
+    of: str
+    repeats: Repeated
+    test: Test
+
+    @property
+    def has_looked(self) -> bool:
+        """Whether it has passed. An aimed run must also have stopped a server at the place of its example's failure."""
+        aim = self.test.plan and self.test.plan.aim
+        return self.passed and (not aim or set(aim.blamed) <= set(self.sites.tried if self.sites else ()))

@@ -4,6 +4,8 @@ runs/<name>.html                leads to the page of the newest campaign of that
 runs/<name>/                    the next campaign of that name is <name>-2, and so on
     campaign.json               the plan, and the code that ran it
     results.jsonl               a line for each test that is over, written at once
+    repeats.jsonl               the same for the repeats of examples
+    causes.json                 the causes that the next campaign is to remember
     index.html                  all of it to look at
     <run id>/                   runs that were kept
 """
@@ -15,7 +17,7 @@ from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Final
+from typing import IO, Final, TypeVar
 
 import msgspec
 
@@ -24,16 +26,31 @@ from splitbrain.reports.event_files import as_json
 from splitbrain.support import output_file
 from splitbrain.support.file_lock import try_lock
 
+from ..directories.kept_runs import decoded
 from ..directories.names import CAMPAIGN
 from ..worlds.provenance import Provenance
 from .plan import Plan
-from .row import VERSION, Row
+from .row import VERSION, Repeat, Row
 
 ROWS: Final = "results.jsonl"
+REPEATS: Final = "repeats.jsonl"
+
+R = TypeVar("R", bound=Row)
 
 
-class About(msgspec.Struct, frozen=True, kw_only=True):
-    """What `campaign.json` holds. `provenance` has what the tests of each system depend on."""
+class Labels(msgspec.Struct, frozen=True, kw_only=True):
+    """The `name` of a campaign, the declared `names` of its systems, and its `known` causes.
+
+    Releases up to 0.5 stored none of these.
+    """
+
+    name: str = ""
+    names: dict[str, str] = {}
+    known: tuple[str, ...] = ()
+
+
+class About(Labels, frozen=True, kw_only=True):
+    """The content of `campaign.json`. `provenance` has what the tests of each system depend on."""
 
     version: int = VERSION
     plan: Plan
@@ -46,9 +63,8 @@ class Store:
     Raises RunDirectoryError if it cannot be written, or is in use.
     """
 
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
-        self._path = directory / ROWS
+    def __init__(self, directory: Path, file: str = ROWS) -> None:
+        self._path = directory / file
         try:
             self._file: IO[bytes] = open(self._path, "ab", buffering=0)  # noqa: SIM115 (closed in __exit__)
         except OSError as error:
@@ -84,9 +100,10 @@ class Store:
         self._size += len(line)
 
 
-def create(runs: Path, name: str, about: About) -> Path:
-    """A directory for a new campaign of that name, whole or not at all. Raises RunDirectoryError if that cannot be."""
+def create(runs: Path, about: About) -> Path:
+    """A directory for a new campaign, whole or not at all. Raises RunDirectoryError if that cannot be."""
     data = msgspec.json.format(msgspec.json.encode(about, order="deterministic"), indent=2)
+    name = about.name
     last = max(_found(runs, name), default=0)  # there may be gaps: old ones are removed
     for number in count(last + 1):
         path = runs / (name if number == 1 else f"{name}-{number}")
@@ -124,11 +141,24 @@ def read_about(directory: Path) -> About:
     return about
 
 
+def read_labels(directory: Path) -> Labels:
+    """The labels of a campaign; empty if they cannot be read. Unlike `read_about`, it loads no system."""
+    return decoded(directory / CAMPAIGN, Labels) or Labels()
+
+
 def read_rows(directory: Path) -> Iterator[Row]:
     """What became of the tests, in the order in which they were over; a line that was not written to its end is left
     out. Raises RunDirectoryError if one cannot be read."""
-    path = directory / ROWS
-    decode = msgspec.json.Decoder(Row).decode
+    return _read(directory / ROWS, Row)
+
+
+def read_repeats(directory: Path) -> Iterator[Repeat]:
+    """The same for the repeats."""
+    return _read(directory / REPEATS, Repeat)
+
+
+def _read(path: Path, kind: type[R]) -> Iterator[R]:
+    decode = msgspec.json.Decoder(kind).decode
     try:
         with open(path, "rb") as file:
             for number, line in enumerate(file, 1):
@@ -145,10 +175,10 @@ def read_rows(directory: Path) -> Iterator[Row]:
 
 
 def _found(runs: Path, name: str) -> dict[int, Path]:
-    """The campaigns of that name, by their numbers."""
+    """The campaigns of that name, by their numbers. `etcd-3` may also be the first campaign of another name."""
     pattern = re.compile(rf"{re.escape(name)}(?:-([2-9]|[1-9]\d+))?")
     found = ((pattern.fullmatch(path.parent.name), path.parent) for path in runs.glob(f"*/{CAMPAIGN}"))
-    return {int(match[1] or 1): path for match, path in found if match}
+    return {int(match[1] or 1): path for match, path in found if match and read_labels(path).name in ("", name)}
 
 
 def _whole(path: Path) -> int:

@@ -1,8 +1,9 @@
 """Counts the grades of tests, and groups their failures by symptom."""
 
+import re
 from bisect import insort
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -15,7 +16,7 @@ from splitbrain.reports.branches import Branches
 from splitbrain.reports.cause import name_of, title
 from splitbrain.reports.sites import RunSites, SiteCoverage
 from splitbrain.reports.tested import Tested
-from splitbrain.reports.words import variant
+from splitbrain.reports.words import counted, variant
 
 from ..exits import INVALID
 from .former_causes import former_cause
@@ -35,18 +36,39 @@ class Kind(NamedTuple):
 
 
 class Symptom(NamedTuple):
-    """How the runs of a group failed. `cause` is that of their rows. A system with a planted bug is other code."""
+    """How the runs of a group failed. A system with a planted bug is other code.
+
+    `cause`, `place` and `formerly` are those of their rows.
+    """
 
     system: str
     bug: str | None
     cause: str
     place: str = ""
+    formerly: str = ""
+
+    @classmethod
+    def of(cls, row: Row) -> "Symptom":
+        return cls(row.system, row.bug, row.cause, row.place, row.formerly)
+
+    @property
+    def keys(self) -> tuple["Symptom", ...]:
+        """Symptoms of two campaigns count as one cause if they share a key.
+
+        Where a failure has a place, nothing else matters. The operation that shows an anomaly never does.
+        """
+        if self.place:
+            return (self._worded(""),)
+        return *self.wordings, self._worded(re.sub(r"^([^…]+), of \S+$", r"\1", self.cause))
 
     @property
     def wordings(self) -> tuple["Symptom", ...]:
         """The symptom as this version and as earlier versions have stored it."""
-        causes = dict.fromkeys((self.cause, former_cause(self.cause), title(self.cause)))
-        return tuple(self._replace(cause=cause) for cause in causes)
+        causes = (self.cause, self.formerly or self.cause)
+        return tuple(self._worded(each) for cause in causes for each in (cause, former_cause(cause), title(cause)))
+
+    def _worded(self, cause: str) -> "Symptom":
+        return self._replace(cause=cause, formerly="")
 
 
 @dataclass
@@ -54,27 +76,28 @@ class Runs:
     """The runs of one test of the plan, which differ only in their seeds."""
 
     count: int = 0
-    operations: int = 0
-    passed: int = 0
-    passed_operations: int = 0
     seconds: float = 0.0
 
     def add(self, row: Row) -> None:
         self.count += 1
-        self.operations += row.operations
-        self.passed += row.passed
-        self.passed_operations += row.operations if row.passed else 0
         self.seconds += row.seconds
 
 
 @dataclass
 class Group:
-    """The runs with one symptom, with the `examples` that are the easiest to understand, best first."""
+    """The runs with one symptom, with the `examples` that are the easiest to understand, best first.
+
+    `count` is the number of tests with it, and `repeats` the number of repeats.
+    """
 
     symptom: Symptom
+    system_name: str
     count: int = 0
+    repeats: int = 0
     examples: list[Row] = field(default_factory=list)
     new: bool = False
+    is_old: bool = False
+    """In the first campaign of a name, a symptom is neither new nor old."""
     known: bool = False
     kinds: Counter[Kind] = field(default_factory=Counter)
     """How many runs of each kind of test failed in this way."""
@@ -86,7 +109,7 @@ class Group:
     @property
     def name(self) -> str:
         """The invariant or the anomaly. Several groups may have the same name."""
-        return name_of(self.symptom.cause, self.examples[0].found_by)
+        return self.examples[0].name
 
     @property
     def failed(self) -> bool:
@@ -102,17 +125,18 @@ class Group:
 class Tally:
     """All tests of a campaign that are over. Its size depends on the number of kinds and symptoms, not of tests.
 
-    `keep` is how many examples of each group are wanted, `before` has the symptoms of the last campaign (None: there
-    was none, so that nothing counts as new), `known` has names, or patterns with `*`, of those that need no attention.
-    `variants` are those of the plan, if there is one.
+    `keep` is how many examples of each group are wanted, `before` has the keys of the symptoms of earlier campaigns
+    (None: there was none, so that nothing counts as new), `known` has names, or patterns with `*`, of those that need
+    no attention. `variants` are those of the plan, if there is one. `names` are the declared names of systems.
     """
 
     def __init__(
         self,
         keep: int = 1,
-        before: Collection[Symptom] | None = None,
+        before: Container[Symptom] | None = None,
         known: Iterable[str] = (),
         variants: Sequence[str] = (),
+        names: Mapping[str, str] | None = None,
     ) -> None:
         self.kinds: dict[Kind, Counter[str]] = {}
         self.groups: dict[Symptom, Group] = {}
@@ -120,6 +144,8 @@ class Tally:
         """For each test of the plan, by its place there."""
         self.codes: Counter[int] = Counter()
         self.count = 0
+        self.repeats: Counter[str] = Counter()
+        """The number of repeats that have `passed`, `failed`, and `had no verdict`."""
         self.ended = 0.0
         self.by_system: dict[str, Tested] = {}
         """The sum of what the runs of each system have tested."""
@@ -133,15 +159,14 @@ class Tally:
         self._before = before
         self._known = tuple(known)
         self._variants = variants
+        self._names = names or {}
 
     def add(self, row: Row) -> Group | None:
         """Count a test. Its group, if it is the first in it."""
         self.count += 1
         self.ended = max(self.ended, row.at)
-        place = row.number % (len(self._variants) or 1)
+        place, kind = self._kind_of(row)
         self.runs.setdefault(place, Runs()).add(row)
-        options = self._variants[place] if self._variants else variant(row.bug, row.options)
-        kind = Kind(row.system, row.workload, row.faults, options)
         self.kinds.setdefault(kind, Counter())[row.grade] += 1
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
@@ -155,23 +180,17 @@ class Tally:
         if row.passed and row.run_warnings:
             runs, example = self.warned.get(row.system, (0, row))
             self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
-        if row.passed:
-            return None
-        symptom = Symptom(row.system, row.bug, row.cause, row.place)
-        families = frozenset(row.tested.episodes if row.tested else ())
-        first = symptom not in self.groups
-        if first:
-            new = self._before is not None and not any(each in self._before for each in _wordings(symptom, row))
-            self.groups[symptom] = Group(symptom, new=new, known=self._is_known(symptom, row), families=families)
-        group = self.groups[symptom]
-        group.count += 1
-        group.kinds[kind] += 1
-        group.tests[place] += 1
-        group.families &= families
-        insort(group.examples, row, key=lambda each: each.cost)
-        del group.examples[self._keep :]
-        self.codes[0 if group.known else row.exit_code] += 1
-        return group if first else None
+        return None if row.passed else self._add_symptom(row, is_test=True)
+
+    def add_repeat(self, row: Row) -> Group | None:
+        """Count a repeat of an example. Only a failure has a group, because no verdict on a repeat is required."""
+        self.ended = max(self.ended, row.at)
+        has_failed = row.exit_code == INVALID
+        self.repeats["failed" if has_failed else "passed" if row.passed else "had no verdict"] += 1
+        return self._add_symptom(row, is_test=False) if has_failed else None
+
+    def name_of(self, system: str) -> str:
+        return shown_name(system, self._names)
 
     def new_arcs(self, row: Row) -> Arcs | None:
         """The arcs of a test that no counted test of its system has taken."""
@@ -206,6 +225,19 @@ class Tally:
     def failures(self) -> int:
         """How many tests showed for certain that a system is wrong, in a way that is not known."""
         return self.codes[INVALID]
+
+    @property
+    def outcome(self) -> str:
+        """The runs in a few words, such as `680 passed, 2 failed, 4 known, 1 repeat failed`."""
+        counts = Counter({"passed": self.grades["valid"], "failed": 0})
+        for group in self.groups.values():
+            grade = group.examples[0].grade
+            other = "inconclusive" if grade in ("unknown", "vacuous", "inert") else grade
+            counts["known" if group.known else "failed" if group.failed else other] += group.count
+        tests = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no test finished"
+        return ", ".join(
+            (tests, *(f"{counted(count, 'repeat')} {word}" for word, count in sorted(self.repeats.items())))
+        )
 
     @property
     def longest_test(self) -> float:
@@ -244,18 +276,50 @@ class Tally:
         """The groups, in the order in which people want to see them."""
         return iter(sorted(self.groups.values(), key=lambda group: group.rank))
 
-    def _is_known(self, symptom: Symptom, row: Row) -> bool:
-        """Whether a pattern matches the name or a wording of the symptom, with or without its system."""
-        short = (name_of(cause, row.found_by) for cause in (row.cause, row.formerly) if cause)
-        causes = (*short, *(each.cause for each in _wordings(symptom, row)))
-        names = (*causes, *(f"{row.system}: {cause}" for cause in causes))
-        return any(_is(name, pattern) for name in names for pattern in self._known)
+    def _kind_of(self, row: Row) -> tuple[int, Kind]:
+        """The place of a row's test in the plan, and its kind."""
+        place = row.number % (len(self._variants) or 1)
+        options = self._variants[place] if self._variants else variant(row.bug, row.options)
+        return place, Kind(row.system, row.workload, row.faults, options)
+
+    def _add_symptom(self, row: Row, *, is_test: bool) -> Group | None:
+        symptom, (place, kind) = Symptom.of(row), self._kind_of(row)
+        families = frozenset(row.tested.episodes if row.tested else ())
+        first = symptom not in self.groups
+        if first:
+            is_old = self._before is not None and any(each in self._before for each in symptom.keys)
+            new = self._before is not None and not is_old
+            known = is_known(symptom, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
+            self.groups[symptom] = Group(
+                symptom, self.name_of(row.system), new=new, is_old=is_old, known=known, families=families
+            )
+        group = self.groups[symptom]
+        group.count += is_test
+        group.repeats += not is_test
+        group.kinds[kind] += is_test
+        group.tests[place] += is_test
+        group.families &= families
+        if not row.command or all(_run_of(row) != _run_of(each) for each in group.examples):
+            insort(group.examples, row, key=lambda each: each.cost)
+        del group.examples[self._keep :]
+        self.codes[0 if group.known else row.exit_code] += 1
+        return group if first else None
 
 
-def _wordings(symptom: Symptom, row: Row) -> tuple[Symptom, ...]:
-    """The wordings of a row's symptom, also with the former name of its anomaly."""
-    return (*symptom.wordings, *(symptom._replace(cause=row.formerly).wordings if row.formerly else ()))
+def shown_name(system: str, names: Mapping[str, str]) -> str:
+    """The declared name of a system. Systems that declare the same name are shown by their modules."""
+    name = names.get(system, system)
+    return name if [*names.values()].count(name) == 1 else system
 
 
-def _is(name: str, pattern: str) -> bool:
-    return name == pattern or fnmatchcase(name, pattern)
+def is_known(symptom: Symptom, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
+    """Whether a pattern matches the name or a wording of the symptom, with or without one of its system's names."""
+    former_name = name_of(symptom.formerly, symptom.formerly.split(":")[:1]) if symptom.formerly else name
+    causes = (name, former_name, *(each.cause for each in symptom.wordings))
+    names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
+    return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)
+
+
+def _run_of(row: Row) -> tuple[object, ...]:
+    """Equal for a repeat and a test that are the same simulated run."""
+    return row.command, row.plan, row.directory

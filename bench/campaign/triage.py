@@ -1,29 +1,86 @@
 """The outcome of a campaign as a list of things to fix."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import partial
 
 from .causes import Cause, causes_of
 from .examples import place_of
-from .previous import Absent, Comparison, Counted
-from .tally import Tally
+from .memory import NIGHTS, STATUSES, Memory, Remembered, Status, Summary, headline, in_order
+from .night import Night
+from .remembering import Remembering
+from .row import Repeat
+from .tally import Symptom, Tally
+
+
+@dataclass(frozen=True)
+class Absent:
+    """An open cause of earlier campaigns that this one did not have, and today's `repeats` of its examples."""
+
+    cause: Remembered
+    repeats: Sequence[Repeat] = ()
+
+    @property
+    def status(self) -> Status:
+        return self.cause.status
 
 
 @dataclass(frozen=True)
 class Triage:
-    """The `causes` of a campaign's failures. If there was an earlier campaign, its other causes are `absent`."""
+    """The `causes` that were seen, and the `absent` ones. `shortfall` says which part of the tests ran, if not all did.
+
+    For a campaign, `earlier` has the causes that were remembered, by their first symptom today, and `memory` is what
+    the next campaign gets.
+    """
 
     tally: Tally
     causes: Sequence[Cause] = ()
-    comparison: Comparison | None = None
     absent: Sequence[Absent] = ()
+    shortfall: str = ""
+    earlier: Mapping[Symptom, Remembered] = field(default_factory=dict)
+    memory: Memory = field(default_factory=Memory)
+
+    @property
+    def previous(self) -> str:
+        """The campaign before this one; "" if there was none."""
+        return self.memory.nights[-2].directory if self.memory.nights[1:] else ""
+
+    @property
+    def counts(self) -> Counter[Status]:
+        """The number of causes with each status."""
+        return Counter((*map(self.status, self.causes), *(each.status for each in self.absent)))
+
+    @property
+    def headline(self) -> str:
+        return headline(self.counts)
+
+    def status(self, cause: Cause) -> Status:
+        return "back" if cause.status == "new" and cause.symptom in self.earlier else cause.status
 
 
-def triage_of(campaign: Counted, previous: Counted | None = None) -> Triage:
-    """Read the runs that the campaign has kept, and compare it with the previous one."""
-    causes = causes_of(campaign.tally, partial(place_of, campaign.directory, campaign.plan))
-    if previous is None:
-        return Triage(campaign.tally, causes)
-    comparison = Comparison(previous, campaign)
-    return Triage(campaign.tally, causes, comparison, comparison.absent())
+def triage_of(night: Night, *, interrupted: bool = False) -> Triage:
+    """Read the runs that the campaign has kept, and compare its causes with the remembered ones."""
+    tally, name = night.tally, night.directory.name
+    causes = causes_of(tally, partial(place_of, night.directory, night.plan))
+    remembering = Remembering(night, causes)
+    others = sorted(remembering.absent(), key=lambda each: STATUSES.index(each[1].status))
+    shortfall = shortfall_of(tally.count, night.plan.size, interrupted=interrupted)
+    summary = Summary(directory=name, started=night.started, outcome=tally.outcome, shortfall=shortfall)
+    memory = Memory(
+        name=night.about.name,
+        next_seed=night.next_seed,
+        nights=(*night.before.nights, summary)[-NIGHTS:],
+        causes=tuple(in_order((*map(remembering.seen, causes), *(cause for _, cause in others)))),
+    )
+    absent = [Absent(cause, watch.repeats) for watch, cause in others if name in cause.marks]
+    earlier = {cause.symptom: watches[0].cause for cause in causes if (watches := remembering.earlier(cause))}
+    return Triage(tally, causes, absent, shortfall, earlier, memory)
+
+
+def shortfall_of(done: int, planned: int | None, *, interrupted: bool) -> str:
+    """Such as `interrupted after 5 of 10 tests`; "" if all tests have run to their end."""
+    if not interrupted and (planned is None or done >= planned):
+        return ""
+    tests = f"{done:,} test{'s' * (done != 1)}" if planned is None else f"{done:,} of {planned:,} tests"
+    return f"{'interrupted' if interrupted else 'ended'} after {tests}"

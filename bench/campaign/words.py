@@ -10,10 +10,13 @@ from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted as number_of
 from splitbrain.reports.words import plain
 
+from ..exits import INVALID
 from .causes import Cause
-from .previous import Absent
+from .memory import tone_of
+from .passes import missing_passes
+from .row import Repeat
 from .tally import Group, Tally
-from .triage import Triage
+from .triage import Absent, Triage
 
 MOST: Final = 20
 """How many causes the terminal shows; the page has them all."""
@@ -61,8 +64,11 @@ def length(seconds: float) -> str:
 def cause_lines(group: Group) -> list[Line]:
     """A symptom, the moment it is seen for the first time."""
     row = group.examples[0]
-    mark = "known" if group.known else "new" if group.new else "found"
-    text = f"{mark}: {row.grade.upper()} {plain(row.system)}: {plain(group.name)} (seed {row.seed})"
+    is_repeat = isinstance(row, Repeat)
+    said = (("known", group.known), ("still there", group.is_old), ("new", group.new and not is_repeat))
+    mark = next((word for word, is_so in said if is_so), "found")
+    seed = f"seed {row.seed}, repeated" if is_repeat else f"seed {row.seed}"
+    text = f"{mark}: {row.grade.upper()} {plain(group.system_name)}: {plain(group.name)} ({seed})"
     return [Line(text, "dim" if group.known else TONES.get(row.grade, "unsure"))]
 
 
@@ -70,7 +76,7 @@ def table(tally: Tally) -> list[tuple[str, ...]]:
     """The kinds of tests with how often they came to what; the first row has the names of the columns."""
     rows = [(*tally.headings, *tally.columns)]
     for kind, grades in sorted(tally.kinds.items()):
-        names = (name or "-" for name in kind[: len(tally.headings)])
+        names = (name or "-" for name in kind._replace(system=tally.name_of(kind.system))[: len(tally.headings)])
         rows.append((*names, *(f"{grades[grade]:,}" if grades[grade] else "-" for grade in tally.columns)))
     return rows
 
@@ -98,38 +104,43 @@ def digest(triage: Triage) -> Iterator[Line]:
     for system in sorted({kind.system for kind in tally.kinds}):
         if len(variants := tally.variants(system)) > 1:
             for options, grades in variants.items():
-                yield Line(f"{plain(system)} with {plain(options) or 'no options'}: {_counted(grades)}")
+                yield Line(f"{plain(tally.name_of(system))} with {plain(options) or 'no options'}: {_counted(grades)}")
     is_wanted = few or tally.coverage or tally.assertions
     yield from (line for line in totals(tally) if is_wanted or line.tone == "unsure")
     yield from _causes(triage)
     yield from (Line(""),) if triage.causes or triage.absent else ()
 
 
-def last_line(tally: Tally, seconds: float, interrupted: bool = False, shrinking: float = 0.0) -> Line:
+def last_line(tally: Tally, seconds: float) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
-    counts = Counter({"passed": sum(grades["valid"] for grades in tally.kinds.values()), "failed": 0})
-    for group in tally.groups.values():
-        grade = group.examples[0].grade
-        other = "inconclusive" if grade in ("unknown", "vacuous", "inert") else grade
-        counts["known" if group.known else "failed" if group.failed else other] += group.count
-    said = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no test finished"
-    passed = tally.count and counts["passed"] + counts["known"] == tally.count and not interrupted
-    tone: Tone = "bad" if counts["failed"] else "good" if passed else "unsure"
-    time = time_spent(seconds, shrinking)
-    return Line(f"{said} in {time}{', then interrupted' if interrupted else ''}", tone, verdict=True)
+    return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}", _tone(tally), verdict=True)
+
+
+def verdict_line(triage: Triage, spent: str) -> Line:
+    """The outcome of a campaign, such as `1 new cause, 1 known: 680 passed, 2 failed, 4 known in 20 s`."""
+    text = ": ".join(filter(None, (triage.headline, f"{triage.tally.outcome} in {spent}")))
+    tone = "bad" if triage.memory.is_failing else _tone(triage.tally)
+    if triage.shortfall:
+        return Line(f"{text}; {triage.shortfall}", "bad" if tone == "bad" else "unsure", verdict=True)
+    return Line(text, tone, verdict=True)
+
+
+def _tone(tally: Tally) -> Tone:
+    return "bad" if tally.failures else "good" if tally.count and not any(tally.codes) else "unsure"
 
 
 def _causes(triage: Triage) -> Iterator[Line]:
     for cause in triage.causes[:MOST]:
         yield Line("")
-        yield from _cause(cause, triage.comparison is not None)
+        yield from _cause(cause, mark(triage, cause))
     if len(triage.causes) > MOST:
         yield Line("")
         yield Line(f"… and {len(triage.causes) - MOST:,} more causes in the report", "dim")
-    yield from (Line(""),) if triage.absent else ()
     for each in triage.absent[:MOST]:
-        text = f"{each.status}: {plain(each.cause.full_name)}{_with_bug(each.cause)}. {absence(each)}"
-        yield Line(text, "good" if each.is_gone else "dim")
+        yield Line("")
+        yield Line(f"{each.status}: {plain(each.cause.full_name)}", tone_of(each.status))
+        yield from (Line(f"  with {plain(each.cause.options)}", "dim"),) if each.cause.options else ()
+        yield from (Line(f"  {plain(sentence, 1_000)}") for sentence in absence(each))
 
 
 def tested_sentence(tested: Tested) -> str:
@@ -143,22 +154,26 @@ def tested_sentence(tested: Tested) -> str:
 
 def totals(tally: Tally) -> Iterator[Line]:
     """For each system, what its runs have tested and warned of, and the assertions and branches not reached."""
+
+    def name(system: str) -> str:
+        return plain(tally.name_of(system))
+
     for system, tested in sorted(tally.by_system.items()):
-        yield Line(f"{plain(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
+        yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
     for system, sites in sorted(tally.sites.items()):
         if sites.tried:
-            yield Line(f"{plain(system)}: {sites.sentence}")
+            yield Line(f"{name(system)}: {sites.sentence}")
             yield from (Line(f"  {plain(row, 1_000)}", "dim") for row in sites.rows())
     for system, (runs, example) in sorted(tally.warned.items()):
         yield Line(
-            f"{plain(system)}: {number_of(runs, 'run')} passed with a warning, such as seed {example.seed}:", "unsure"
+            f"{name(system)}: {number_of(runs, 'run')} passed with a warning, such as seed {example.seed}:", "unsure"
         )
         yield from (Line(f"  {plain(text, 1_000)}", "unsure") for text in example.run_warnings)
     for system, shares in tally.assertions.items():
-        yield from _share_lines(system, shares)
+        yield from _share_lines(tally.name_of(system), shares)
     for system, branches in tally.coverage.items():
         yield Line("")
-        yield Line(f"Coverage of {plain(system)}: {branches.sentence}", "strong")
+        yield Line(f"Coverage of {name(system)}: {branches.sentence}", "strong")
         for each in branches.unreached:
             yield Line(f"  {plain(each.file, 1_000)}:{each.line}  {plain(each.sentence)}")
 
@@ -173,49 +188,83 @@ def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
         yield Line(plain(text, 1_000), "plain" if share.met else "unsure")
 
 
-def options_of(cause: Cause) -> str:
-    """The options of the tests that have this cause."""
-    return "; ".join(each or "no options" for each in sorted({kind.options for kind in cause.kinds}))
+def mark(triage: Triage, cause: Cause) -> str:
+    """The label beside a cause's name, such as `new`. Without an earlier campaign, only known causes have one."""
+    if cause.known or (triage.previous and cause.failed):
+        return triage.status(cause)
+    return "" if not triage.previous else "new" if cause.new else "still there"
 
 
-def marks(cause: Cause, *, compared: bool) -> Sequence[str]:
-    """The labels beside a cause's name, such as `new`. `compared` says whether there was an earlier campaign."""
-    said = (("new", cause.new), ("still there", compared and not cause.new), ("known", cause.known))
-    return [name for name, is_so in said if is_so]
+def counted_name(cause: Cause) -> str:
+    """Such as `3 × raft: stale read`. A cause that only repeats have shown has no number."""
+    return f"{cause.count:,} × {cause.full_name}" if cause.count else cause.full_name
+
+
+def repeated(cause: Cause) -> str:
+    """The repeats that have shown the cause; "" if none has."""
+    return f"{number_of(cause.repeats, 'repeat')} of earlier examples failed in this way" if cause.repeats else ""
 
 
 def needs(cause: Cause) -> str:
-    """The faults that the shrunk run needs, such as `2 × kill, partition`. Without one, those of all failing runs."""
+    """The faults that the shrunk run needs, such as `2 × kill, partition`; "" if that is not known."""
     needed = cause.explanation.needs
-    if needed is not None:
-        counts = sorted(Counter(needed).items())
-        return ", ".join(family if count == 1 else f"{count} × {family}" for family, count in counts) or "no fault"
-    if not cause.families:
-        return "not known"
-    runs = "the run" if cause.count == 1 else f"all {cause.count:,} runs"
-    return f"not known; {runs} had {', '.join(sorted(cause.families))}"
+    counts = sorted(Counter(needed or ()).items())
+    listed = ", ".join(family if count == 1 else f"{count} × {family}" for family, count in counts)
+    return "no fault" if needed == () else listed
 
 
-def absence(absent: Absent) -> str:
-    """The evidence that a cause of the last campaign is gone, or why there is too little."""
-    before = f"The last campaign had it in {absent.cause.count:,} of {number_of(absent.runs_before, 'run')}"
-    if not absent.runs_now:
-        return f"{before}. This campaign did not run the same tests."
-    passed = f"Now {absent.looked:,} of {number_of(absent.runs_now, 'run')} of the same tests passed"
-    return f"{before}. {passed}." if absent.is_gone else f"{before}. {passed}: too little to call it gone."
+def faults(cause: Cause) -> tuple[str, str] | None:
+    """A label and the faults that a failure needs, or else those that all its runs had. None if there are no such."""
+    if needs(cause):
+        return "Faults needed", needs(cause)
+    if not cause.failed or not cause.families:
+        return None
+    label = "Faults in its run" if cause.count + cause.repeats == 1 else "Faults in all its runs"
+    return label, ", ".join(sorted(cause.families))
 
 
-def _with_bug(cause: Cause) -> str:
-    return f" (bug {plain(cause.bug)})" if cause.bug else ""
+def absence(absent: Absent) -> Iterator[str]:
+    """The evidence that a remembered cause is gone, or why there is too little."""
+    cause = absent.cause
+    failures, runs = cause.frequency
+    yield f"It was seen in {failures:,} of {number_of(runs, 'run')}, last in the campaign {cause.last_seen}."
+    if absent.status == "not tested":
+        yield f"This campaign has no test of {cause.system_name}{f' with the bug {cause.bug}' if cause.bug else ''}."
+        return
+    yield from _repeated_examples([row for row in absent.repeats if row.repeats == "example"])
+    if cause.repeats.failures and cause.repeats.passes:
+        before = f"{cause.repeats.failures:,} of {number_of(cause.repeats.runs, 'other seed')}"
+        yield f"The faults of its example failed with {before}, and have now passed with {cause.repeats.passes:,}."
+    passed = f"Since it was seen, {number_of(cause.looked, 'run')} that could show it passed"
+    if absent.status == "gone":
+        yield f"{passed}."
+    else:
+        yield f"{passed}: it takes up to {missing_passes(cause):,} more to call it gone."
+    if absent.status == "not seen":
+        yield f'To let the campaign pass meanwhile, add "{cause.full_name}" to `known` in its file.'
 
 
-def _cause(cause: Cause, compared: bool) -> Iterator[Line]:
+def _repeated_examples(rows: Sequence[Repeat]) -> Iterator[str]:
+    for row in rows:
+        if row.exit_code == INVALID:
+            yield f"Its example with seed {row.seed} now fails in another way: {row.name}."
+        elif not row.passed:
+            yield f"Its example with seed {row.seed} now has no verdict ({row.grade}): {row.sentence}."
+        elif not row.has_looked:
+            yield f"Its example with seed {row.seed} no longer comes to the place of its failure."
+    if passed := sum(row.has_looked for row in rows):
+        many = "Its" if passed == len(rows) else f"{passed} of its"
+        yield "Its example now passes." if len(rows) == 1 else f"{many} {len(rows)} examples now pass."
+
+
+def _cause(cause: Cause, label: str) -> Iterator[Line]:
     shown = cause.explanation
     tone: Tone = "dim" if cause.known else TONES.get(shown.row.grade, "unsure")
-    said = "".join(f", {mark}" for mark in marks(cause, compared=compared))
-    yield Line(f"{cause.count:,} × {plain(cause.full_name)}{said}", tone)
-    if any(kind.options for kind in cause.kinds):
-        yield Line(f"  with {plain(options_of(cause))}", "dim")
+    yield Line(", ".join(filter(None, (plain(counted_name(cause), 400), label))), tone)
+    if cause.options:
+        yield Line(f"  with {plain(cause.options)}", "dim")
+    if cause.repeats:
+        yield Line(f"  {repeated(cause)}", "dim")
     if cause.other_names:
         yield Line(f"  also seen as {plain('; '.join(cause.other_names))}", "dim")
     if shown.sentence:

@@ -29,7 +29,7 @@ from .terminal import shown_path
 
 if TYPE_CHECKING:
     from ..campaign.causes import Cause
-    from ..campaign.previous import Absent
+    from ..campaign.triage import Absent
     from ..run import RunResult
 
 SCHEMA: Final = 1
@@ -101,10 +101,12 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
 
 
 def absent_document(absent: "Absent") -> Document:
-    """A cause of the last campaign that this one did not have."""
+    """An open cause of earlier campaigns that this one did not have."""
     cause = absent.cause
-    counts = {"count_before": cause.count, "runs_before": absent.runs_before, "looked": absent.looked}
-    return {**_names(cause), "gone": absent.is_gone, **counts}
+    symptoms = [*dict.fromkeys(each.cause for each in cause.examples)]
+    names = {"system": cause.system, "bug": cause.bug, "name": cause.name, "cause": symptoms[0], "symptoms": symptoms}
+    counts = {"count_before": cause.frequency[0], "runs_before": cause.frequency[1], "looked": cause.looked}
+    return {**names, "status": absent.status, "gone": absent.status == "gone", "last_seen": cause.last_seen, **counts}
 
 
 def path_of(path: Path | None) -> str | None:
@@ -119,6 +121,7 @@ def _cause_document(cause: "Cause", place_of: Callable[[Row], Path | None]) -> D
         "grade": shown.row.grade,
         "verdict": shown.row.grade,
         "count": cause.count,
+        "repeats": cause.repeats,
         "new": cause.new,
         "known": cause.known,
         "shrunk": shown.is_shrunk,

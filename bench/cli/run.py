@@ -10,9 +10,12 @@ import click
 from splitbrain.checkers.checker import Budget
 from splitbrain.support.interrupts import PRESSES
 
+from ..campaign.causes import causes_of
 from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of
 from ..campaign.row import Row
+from ..campaign.tally import Tally
+from ..campaign.triage import Triage
 from ..campaign.words import last_line
 from ..definition import catalogue
 from ..definition.test import Test
@@ -106,8 +109,7 @@ def command(
     with PRESSES.held():
         show([last_line(series.tally, series.seconds)])
         interrupted = series.failure is None and series.count < series.seeds
-        xml = partial(junit_of, test.system, series.tally, _place_of, interrupted=interrupted)
-        stored = junit is None or written(junit, xml)
+        stored = junit is None or written(junit, partial(_junit, test.system, series.tally, interrupted))
     code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
     return code, lambda: {"kind": "series", **tally_document(series.tally, _place_of), "failure": failure}
 
@@ -117,6 +119,10 @@ def _announce_services(test: Test) -> None:
     application = catalogue.system(test.system, test.world, test.workload, test.options)
     for limit in application.fault_model.note.split("; "):
         announce(f"note: {limit}")
+
+
+def _junit(name: str, tally: Tally, interrupted: bool) -> str:
+    return junit_of(name, Triage(tally, causes_of(tally, _place_of)), interrupted=interrupted)
 
 
 def _place_of(row: Row) -> Path | None:

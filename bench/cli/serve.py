@@ -31,7 +31,8 @@ from ..serving.server import RunServer
 def command(runs_dir: Path, host: str, port: int) -> None:
     """Show the runs in DIRECTORY (by default where runs are kept) in a browser, also while a campaign is running.
 
-    Failures come first. Runs can be filtered by system and cause, and two can be shown side by side. Ctrl-C ends it.
+    A table shows the causes of each campaign, night by night. Runs can be filtered by system and cause, and two
+    can be shown side by side. Ctrl-C ends it.
     """
     try:
         server = RunServer(runs_dir, host, port)

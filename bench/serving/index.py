@@ -2,7 +2,7 @@
 
 import threading
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -11,15 +11,19 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.cause import alike, title
 from splitbrain.reports.words import variant
 
+from ..campaign.memory import CAUSES, Memory, Remembered, headline, read_memory
 from ..campaign.page import PAGE
 from ..campaign.row import Row
-from ..campaign.store import ROWS
+from ..campaign.store import ROWS, Labels, read_labels
+from ..campaign.tally import Symptom, is_known, shown_name
 from ..directories.kept_runs import KeptRun, kept_run
 from ..directories.names import CAMPAIGN, REPORT, RESULTS, SMALLEST, TEST
 from ..exits import INVALID, VALID, of_grade
+from .history import History, history_of
 
 MOST: Final = 50
 """Maximum number of runs that are listed for one cause, and of causes in one section."""
@@ -59,6 +63,7 @@ class Group:
     kind: Kind
     count: int
     runs: Sequence[Entry]
+    known: bool = False
 
     @property
     def failed(self) -> bool:
@@ -71,12 +76,24 @@ class Group:
 
 @dataclass(frozen=True)
 class Section:
-    """The runs of one campaign, or, without a `name`, all runs outside of campaigns. Failures come first."""
+    """The runs of one campaign, or, without a `name`, all runs outside of campaigns. Failures come first.
+
+    A campaign has an `outcome` if a history shows it. `labels` are those of the campaign.
+    """
 
     name: str
     page: str
     ended: float
     groups: Sequence[Group]
+    labels: Labels = field(default_factory=Labels)
+    outcome: str = ""
+
+    def name_of(self, system: str) -> str:
+        return shown_name(system, self.labels.names)
+
+    @property
+    def known(self) -> int:
+        return sum(group.count for group in self.groups if group.known)
 
     @property
     def total(self) -> int:
@@ -84,11 +101,15 @@ class Section:
 
     @property
     def failed(self) -> int:
-        return sum(group.count for group in self.groups if group.failed)
+        return sum(group.count for group in self.groups if group.failed and not group.known)
 
     @property
     def passed(self) -> int:
         return sum(group.count for group in self.groups if group.passed)
+
+    @property
+    def undecided(self) -> int:
+        return self.total - self.failed - self.known - self.passed
 
 
 @dataclass
@@ -97,10 +118,13 @@ class Campaign:
 
     name: str
     created: float
+    labels: Labels
     page: str = ""
+    memory: Memory | None = None
     offset: int = 0
     counts: Counter[Kind] = field(default_factory=Counter)
     entries: list[Entry] = field(default_factory=list)
+    known: set[Kind] = field(default_factory=set)
 
     def section(self, kept: Sequence[Entry]) -> Section:
         """The tests so far, with the runs that were kept of them."""
@@ -117,7 +141,7 @@ class Campaign:
             each for each in self.entries if known.isdisjoint((each.kind, each.seed, n) for n in (each.operations, 0))
         ]
         ended = max((each.ended for each in entries), default=self.created)
-        return Section(self.name, self.page, ended, _groups(self.counts, entries))
+        return Section(self.name, self.page, ended, _groups(self.counts, entries, self.known), self.labels)
 
     def read(self, path: Path) -> None:
         """Read the lines that were completed since the last call."""
@@ -129,9 +153,15 @@ class Campaign:
                     row = msgspec.json.decode(line, type=Row)
                     kind = Kind(row.system, variant(row.bug, row.options), row.cause, row.grade)
                     self.counts[kind] += 1
+                    if self.counts[kind] == 1 and not row.passed and self._is_known(row):
+                        self.known.add(kind)
                     if self.counts[kind] <= MOST and not row.passed:
                         ended = (row.started or self.created) + row.seconds
                         self.entries.append(Entry(kind, row.seed, row.sentence, row.operations, ended, row.command))
+
+    def _is_known(self, row: Row) -> bool:
+        systems = (row.system, self.labels.names.get(row.system, row.system))
+        return is_known(Symptom.of(row), row.name, systems, self.labels.known)
 
 
 class RunIndex:
@@ -142,6 +172,7 @@ class RunIndex:
         self._root = directory.resolve()
         self._lock = threading.Lock()
         self._campaigns: dict[Path, Campaign] = {}
+        self._memories: dict[Path, tuple[int, Memory | None]] = {}
         self._kept: dict[Path, tuple[int, KeptRun | None]] = {}
 
     def find(self, name: str | Path) -> Path | None:
@@ -158,12 +189,24 @@ class RunIndex:
         def is_chosen(kind: Kind) -> bool:
             return system in ("", kind.system) and cause in ("", kind.cause)
 
+        def has_chosen(each: Remembered) -> bool:
+            return any(is_chosen(Kind(each.system, "", example.cause, "")) for example in each.examples)
+
         with self._lock:
             kept: defaultdict[Path, list[Entry]] = defaultdict(list)
             for folder, entry in self._read_runs():
                 kept[folder.parent].append(entry)
             campaigns = dict(self._read_campaigns())
-            whole = [each.section(kept.pop(folder, [])) for folder, each in campaigns.items()]
+            memories = _newest_memories(campaigns)
+            outcomes = {
+                folder.with_name(night.directory): night.outcome
+                for folder, each in memories.items()
+                for night in each.nights
+            }
+            whole = [
+                replace(each.section(kept.pop(folder, [])), outcome=outcomes.get(folder, "") if each.page else "")
+                for folder, each in campaigns.items()
+            ]
         alone = [entry for entries in kept.values() for entry in entries]
         if alone:
             groups = _groups(Counter(entry.kind for entry in alone), alone)
@@ -171,28 +214,58 @@ class RunIndex:
         kinds = {group.kind for section in whole for group in section.groups}
         sections = [replace(each, groups=[group for group in each.groups if is_chosen(group.kind)]) for each in whole]
         sections = [each for each in sections if each.groups or not (system or cause)]
+        histories = [
+            self._history(folder.parent, memory, chosen)
+            for folder, memory in memories.items()
+            if (chosen := [*filter(has_chosen, memory.causes)]) or not (system or cause)
+        ]
+        others = sorted(
+            (each for each in sections if not each.outcome), key=lambda each: (not each.failed, -each.ended)
+        )
         return {
             "directory": self._name,
-            "sections": sorted(sections, key=lambda each: (not each.failed, -each.ended)),
-            "systems": sorted({kind.system for kind in kinds}),
+            "histories": histories,
+            "headline": headline(sum((memory.counts for memory in memories.values()), Counter())),
+            "sections": others,
+            "nights": sorted((each for each in sections if each.outcome), key=lambda each: -each.ended),
+            "systems": {
+                kind.system: each.name_of(kind.system) for each in whole for kind in (g.kind for g in each.groups)
+            },
             "causes": sorted({cause, *(kind.cause for kind in kinds if system in ("", kind.system))} - {""}),
             "system": system,
             "cause": cause,
-            "total": sum(each.total for each in sections),
-            "failed": sum(each.failed for each in sections),
+            "total": sum(each.total for each in others),
+            "failed": sum(each.failed for each in others),
             "most": MOST,
             "title_of": title,
         }
+
+    def _history(self, runs: Path, memory: Memory, causes: Sequence[Remembered]) -> History:
+        return history_of(
+            memory, causes, lambda path: self._relative(found) if (found := self.find(runs / path)) else ""
+        )
+
+    def _read_memory(self, folder: Path) -> Memory | None:
+        """None if the campaign has not ended, or its file cannot be read."""
+        if (path := self.find(folder / CAUSES)) is None:
+            return None
+        changed = path.stat().st_mtime_ns
+        if folder not in self._memories or self._memories[folder][0] != changed:
+            self._memories[folder] = changed, None
+            with suppress(RunDirectoryError):
+                self._memories[folder] = changed, read_memory(folder)
+        return self._memories[folder][1]
 
     def _read_campaigns(self) -> Iterator[tuple[Path, Campaign]]:
         for folder in self._folders(CAMPAIGN, ("", "*/")):
             with suppress(OSError):  # it was removed meanwhile
                 created, campaign = (folder / CAMPAIGN).stat().st_mtime, self._campaigns.get(folder)
                 if campaign is None or campaign.created != created:
-                    campaign = self._campaigns[folder] = Campaign(folder.name, created)
+                    campaign = self._campaigns[folder] = Campaign(folder.name, created, read_labels(folder))
                 if rows := self.find(folder / ROWS):
                     campaign.read(rows)
                 campaign.page = self._relative(folder / PAGE)
+                campaign.memory = self._read_memory(folder)
                 yield folder, campaign
 
     def _read_runs(self) -> Iterator[tuple[Path, Entry]]:
@@ -218,12 +291,21 @@ class RunIndex:
         return path.relative_to(self._root).as_posix() if path.exists() else ""
 
 
-def _groups(counts: Counter[Kind], entries: Iterable[Entry]) -> list[Group]:
-    """A group for each kind: failures first and valid runs last, and the frequent before the rare."""
+def _newest_memories(campaigns: Mapping[Path, Campaign]) -> dict[Path, Memory]:
+    """For each name, the folder of the last campaign that has ended, and its memory. Those with failures come first."""
+    newest = {}
+    for folder in sorted(campaigns, key=lambda each: (len(each.name), each.name)):
+        if memory := campaigns[folder].memory:
+            newest[folder.parent, memory.name] = folder, memory
+    return dict(sorted(newest.values(), key=lambda each: not each[1].is_failing))
+
+
+def _groups(counts: Counter[Kind], entries: Iterable[Entry], known: Container[Kind] = ()) -> list[Group]:
+    """A group for each kind: failures first, known and valid runs last, and the frequent before the rare."""
     runs: defaultdict[Kind, list[Entry]] = defaultdict(list)
     for entry in sorted(
         entries, key=lambda each: (not each.report, bool(each.kind.cause) * each.operations, -each.ended)
     ):
         runs[entry.kind].append(entry)
-    groups = (Group(kind, count, runs[kind][:MOST]) for kind, count in counts.items())
-    return sorted(groups, key=lambda each: (not each.failed, each.passed, -each.count, each.kind))
+    groups = (Group(kind, count, runs[kind][:MOST], kind in known) for kind, count in counts.items())
+    return sorted(groups, key=lambda each: (each.passed, each.known, not each.failed, -each.count, each.kind))

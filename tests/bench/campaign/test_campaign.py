@@ -50,14 +50,15 @@ def test_failures_are_grouped_and_what_is_new_is_said(capsys: pytest.CaptureFixt
 def test_what_failed_is_kept_and_reported() -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     written = ("--junit", "junit.xml", "--markdown", "summary.md")
-    assert campaign("ping_pong", "--seeds", 3, "--keep", 2, *bug, *written) == 1
+    assert campaign("ping_pong", "--seeds", 3, "--keep", 2, "--no-shrink", *bug, *written) == 1
     kept = [path.parent.name for path in Path("runs/ping_pong").glob("*/report.html")]
     assert len(kept) == 2
     page = Path("runs/ping_pong/index.html").read_text()
     assert all(f'href="{name}/report.html"' in page for name in kept)
     cases = ElementTree.parse("junit.xml").getroot().findall("testsuite/testcase")
-    assert [len(case.findall("failure")) for case in cases] == [1, 1]
+    assert [len(case.findall("failure")) for case in cases] == [1]
     assert all("Report: runs/ping_pong/" in case.findtext("failure") for case in cases)
+    assert "Not shrunk, because shrinking was turned off" in page
     assert "| ping\\_pong | ping | none | bug previous-ping | - | 3 |" in Path("summary.md").read_text()
 
 

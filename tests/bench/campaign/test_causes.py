@@ -13,10 +13,12 @@ from splitbrain.bench.campaign.causes import Part, belongs_to, causes_of
 from splitbrain.bench.campaign.examples import Keeping
 from splitbrain.bench.campaign.explanation import Explanation
 from splitbrain.bench.campaign.job import Job, without_result
+from splitbrain.bench.campaign.memory import Memory
+from splitbrain.bench.campaign.night import Night
 from splitbrain.bench.campaign.page import overview
 from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.previous import Counted
 from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.store import About
 from splitbrain.bench.campaign.tally import Tally
 from splitbrain.bench.campaign.triage import triage_of
 from splitbrain.bench.cli import main
@@ -117,15 +119,16 @@ def test_known_takes_the_new_name_and_the_old() -> None:
 def test_a_cause_stands_under_its_tests_and_real_time_is_not_shrunk(tmp_path: Path) -> None:
     tests = [Test("raft", servers=servers, world="local") for servers in (3, 5, 7)]
     plan = Plan(tests=tuple(Job(test=test) for test in tests), seeds=1)
-    tally = Tally(variants=plan.variants)
+    night = Night(tmp_path, About(plan=plan, provenance={}), Memory())
+    tally = night.tally
     tally.add(failed(STALE, plan.job(0), tested=Tested(episodes={"kill": 1, "pause": 2})))
     tally.add(failed(STALE_CAS, plan.job(1), tested=Tested(episodes={"pause": 1})))
     tally.add(without_result(plan.job(2), "valid", ""))
-    (system,) = overview(tmp_path, plan, triage_of(Counted(tmp_path, plan, tally)), "", "").systems
+    (system,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "").systems
     assert [len(each.causes) + len(each.shared) for each in system.variants] == [1, 1, 0]
     (cause,) = (cause for each in system.variants for cause in each.causes)
     assert dict(cause.facts)["Example"] == "Not shrunk, because a run in real time cannot be repeated exactly"
-    assert dict(cause.facts)["Faults needed"] == "not known; all 2 runs had pause"
+    assert dict(cause.facts)["Faults in all its runs"] == "pause"
     assert Keeping(tmp_path, plan, tally, 3, 60, 1).missing() == ([], [])
 
 
@@ -162,5 +165,5 @@ def test_each_cause_has_a_shrunk_run(
         assert command == f"replay {cause['examples'][0]['run']}/smallest"
         assert main.run(command.split()) == 1
     failures = [case.findtext("failure") for case in ElementTree.parse("junit.xml").iter("testcase")]
-    assert len(failures) == 4
+    assert len(failures) == 2
     assert all("\n1. " in text and Path(text.partition("Report: ")[2]).is_file() for text in failures)

@@ -5,10 +5,11 @@ from pathlib import Path
 from splitbrain import Test
 from splitbrain.bench.campaign.job import Job, without_result
 from splitbrain.bench.campaign.junit import junit
+from splitbrain.bench.campaign.memory import Memory
+from splitbrain.bench.campaign.night import Night
 from splitbrain.bench.campaign.page import overview
 from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.previous import Counted
-from splitbrain.bench.campaign.tally import Tally
+from splitbrain.bench.campaign.store import About
 from splitbrain.bench.campaign.triage import triage_of
 from splitbrain.bench.campaign.words import digest, table
 
@@ -25,13 +26,14 @@ def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
     plan = Plan(tests=tuple(Job(test=test) for test in tests), seeds=2)
     named = ["isolation=serializable", "isolation=snapshot", "servers=3", "servers=5", "bug reads-locally"]
     assert plan.variants == [*named, ""]
-    tally = Tally(variants=plan.variants)
+    night = Night(tmp_path, About(plan=plan, provenance={}), Memory())
+    tally = night.tally
     for job in plan.left(()):
         tally.add(without_result(job, "invalid" if job.test.bug else "valid", ""))
-    triage = triage_of(Counted(tmp_path, plan, tally))
+    triage = triage_of(night)
     head, *rows = table(tally)
     assert head[3:5] == ("options", "valid")
     assert {row[3]: row[4] for row in rows} == dict.fromkeys([*named, "-"], "2") | {"bug reads-locally": "-"}
     assert "mvcc with isolation=snapshot: 2 valid" in [line.text for line in digest(triage)]
-    assert all(name in junit("night", tally) for name in named)
-    assert overview(tmp_path, plan, triage, "", "").title == "raft (bug reads-locally) failed"
+    assert all(name in junit("night", triage) for name in named)
+    assert overview(tmp_path, plan, triage, "", "", lambda _: "").title == "1 new cause"

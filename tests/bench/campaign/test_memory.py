@@ -1,0 +1,332 @@
+"""A cause stays open until enough runs have looked for it. Most runs here are scripted, so no system runs."""
+
+import json
+import shutil
+from collections.abc import Callable
+from itertools import combinations
+from math import comb
+from pathlib import Path
+from random import Random
+from xml.etree import ElementTree
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import Test
+from splitbrain.bench.campaign.job import Job, without_result
+from splitbrain.bench.campaign.memory import Example, Remembered, Repeats, Sample
+from splitbrain.bench.campaign.passes import chance_of_none, is_gone, missing_passes
+from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.cli import main
+from splitbrain.reports.sites import RunSites
+
+CAUSES = {
+    "x": "linearizable: stale read, of get",
+    "X": "linearizable: stale read, of cas",
+    "y": "linearizable: lost write, of get",
+    "v": "one-vote: … has voted twice",
+    "V": "one-vote: … gave a second vote",
+}
+GRADES = {".": "valid", "?": "inert", "!": "not started"}
+Script = Callable[[Test], str]
+
+
+class Scripted:
+    """Stands in for the workers. A letter of the script says how a test ends, and `^` is Ctrl-C."""
+
+    def __init__(self, script: Script, begun: list[Job]) -> None:
+        self._script, self._begun, self.busy = script, begun, False
+
+    def __enter__(self) -> "Scripted":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.busy = False
+
+    def takes(self, job: Job) -> bool:
+        return not self.busy
+
+    def begin(self, job: Job) -> None:
+        self._begun.append(job)
+        self.busy = True
+
+    def wait(self, seconds: float) -> list[Row]:
+        job, self.busy = self._begun[-1], False
+        letter, *sites = self._script(job.test).split()
+        if letter == "^":
+            raise KeyboardInterrupt
+        cause = CAUSES.get(letter, "" if letter == "." else GRADES.get(letter))
+        row = replace(
+            without_result(job, GRADES.get(letter, "invalid"), ""), cause=cause, operations=job.test.operations
+        )
+        if letter in CAUSES and job.directory:
+            Path(job.directory).mkdir(exist_ok=True)
+            Path(job.directory, "test.json").write_text("{}")
+        if letter in CAUSES:
+            row = replace(row, found_by=(cause.partition(":")[0],))
+        if sites:
+            blamed = tuple(sites) * (letter in CAUSES)
+            plan = job.test.plan and replace(job.test.plan, aim=replace(job.test.plan.aim, only=blamed, blamed=blamed))
+            row = replace(row, sites=RunSites(tried=tuple(sites), blamed=blamed, has_sites=True), plan=plan)
+        return [row]
+
+
+class Nights:
+    """Plays one campaign after the other. `begun` has the jobs of the last one, `printed` its output."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+        self._monkeypatch, self._capsys, self._seed = monkeypatch, capsys, 0
+
+    def __call__(self, script: Script | str, seeds: int, options: str = "raft") -> tuple[int, dict[str, int]]:
+        """The exit code, and the number of causes with each status. Each night has new seeds."""
+        self.begun: list[Job] = []
+        executor = Scripted(script if callable(script) else lambda _: script, self.begun)
+        self._monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_: executor)
+        own = f"--name n --json --no-shrink --keep 1 --seed {self._seed} --seeds {seeds}"
+        code = main.run(["campaign", *own.split(), *options.split()])
+        self._seed += seeds
+        self.printed = self._capsys.readouterr()
+        self.document = json.loads(self.printed.out)
+        return code, self.document["counts"]
+
+
+@pytest.fixture
+def night(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Nights:
+    monkeypatch.chdir(tmp_path)
+    return Nights(monkeypatch, capsys)
+
+
+def only(seed: int, letter: str = "x", otherwise: str = ".") -> Script:
+    return lambda test: letter if test.seed == seed else otherwise
+
+
+NEW, STILL, OPEN, GONE = (1, {"new": 1}), (1, {"still there": 1}), (1, {"not seen": 1}), (0, {"gone": 1})
+
+
+def test_the_example_is_repeated_first_and_a_cause_may_come_back(night: Nights) -> None:
+    assert night(only(1), 2) == NEW
+    assert night(only(1), 3) == STILL
+    assert (night.begun[0].test.seed, night.document["tests"]) == (1, 3)
+    assert night(".", 100) == GONE
+    assert night(".", 1) == (0, {})
+    assert night(only(1), 1) == (1, {"back": 1})
+
+
+def test_the_passes_of_nights_add_up(night: Nights) -> None:
+    assert night(only(0), 10) == NEW  # 1 failure in 10 runs takes 190 passes, and 64 repeats are added each night.
+    assert [night(".", 30), night(".", 30), night(".", 1)] == [OPEN, OPEN, GONE]
+    assert night.document["not_seen"][0]["looked"] == 61 + 2 * 64 + 8
+
+
+def test_a_seed_counts_once(night: Nights) -> None:
+    night(only(0), 10)
+    for _ in range(2):
+        assert night(lambda test: "." if test.seed < 100 else "?", 100, "raft --seed 0") == OPEN
+        assert night.document["not_seen"][0]["looked"] == 100
+
+
+def test_a_plan_that_fails_often_shows_the_fix_of_a_rare_cause_at_once(night: Nights) -> None:
+    assert night(lambda test: "x" if test.seed == 0 or test.plan else ".", 100) == NEW
+    assert night(lambda test: "x" if test.plan and test.seed % 4 == 3 else ".", 1) == STILL
+    assert night(".", 1) == GONE
+
+
+@pytest.mark.parametrize(
+    ("options", "letter"),
+    [("raft --faults none", "."), ("raft --clients 1", "."), ("raft --operations 2", "."), ("raft", "?")],
+)
+def test_weaker_tests_do_not_show_that_it_is_gone(night: Nights, options: str, letter: str) -> None:
+    night(only(0), 10)
+    assert night(lambda test: letter if test.seed >= 10 else ".", 200, options)[1]["not seen"] == 1
+    assert night(only(0), 1, options) == STILL
+
+
+def test_another_failure_of_the_example_is_a_new_cause_and_no_pass(night: Nights) -> None:
+    night("x", 3)
+    assert night("y", 20) == (1, {"new": 1, "not seen": 1})
+
+
+@pytest.mark.parametrize(("before", "now"), ["xX", "vV"])
+def test_a_cause_is_the_same_in_other_words(night: Nights, before: str, now: str) -> None:
+    night(only(0, before), 1)
+    assert night(only(0, now), 1) == STILL
+    assert night(".", 30) == GONE
+
+
+def test_another_sentence_in_another_run_is_another_cause(night: Nights) -> None:
+    night(only(0, "v"), 10)
+    assert night(only(10, "V"), 1) == (1, {"new": 1, "not seen": 1})
+
+
+def test_known_causes_do_not_fail_and_are_still_remembered(night: Nights) -> None:
+    Path("n.toml").write_text('system = "raft"\nknown = ["raft: stale read", "rafts: lost write"]')
+    night(only(0), 100)
+    assert night(".", 1, "n.toml") == night(only(0), 1, "n.toml") == (0, {"known": 1})
+    assert night(only(0), 1) == STILL
+    night("y", 1, "n.toml")
+    assert '"rafts: lost write" in `known` does not match the cause "raft: lost write"' in night.printed.err
+
+
+def test_a_removed_system_does_not_fail_and_is_not_gone(night: Nights) -> None:
+    night(only(0), 1)
+    assert night(".", 50, "paxos") == (0, {"not tested": 1})
+    assert night(only(0), 1) == STILL
+
+
+def test_a_system_is_known_by_its_declared_name(night: Nights) -> None:
+    night(only(0), 1, "graded_register:system")
+    assert night(only(0), 1, "graded_register:live") == STILL
+    for system in ("graded_register", "graded_register:live"):
+        Path("n.toml").write_text(f'system = "graded_register:live"\nknown = ["{system}: stale read"]')
+        assert night(only(0), 1, "n.toml") == (0, {"known": 1})
+
+
+@pytest.mark.parametrize(
+    ("broken", "fixed"), [("raft --bug reads-locally", "raft"), ("mvcc -o isolation=snapshot", "mvcc")]
+)
+def test_a_change_of_the_planted_bug_or_of_an_option_may_be_the_fix(night: Nights, broken: str, fixed: str) -> None:
+    def script(test: Test) -> str:
+        return "x" if test.bug or test.options else "."
+
+    assert [night(script, 3, broken), night(script, 3, fixed)] == [NEW, GONE]
+
+
+def test_todays_test_stands_in_for_an_example_that_cannot_run(night: Nights) -> None:
+    night(only(0), 3, "raft --workload kv")
+    assert night(lambda test: "!" if test.workload == "kv" else ".", 1) == GONE
+
+
+def test_a_failure_in_real_time_is_repeated_once_and_goes_by_its_passes(night: Nights) -> None:
+    options = "raft --world local --seed 0"
+    night(only(0), 2, options)
+    assert [night(".", 20, options), night(".", 20, options)] == [OPEN, GONE]
+    assert len(night.begun) == 21
+
+
+def test_an_aimed_example_must_come_to_its_place(night: Nights) -> None:
+    options = "compacting_store:system --world simulated"
+
+    def fails_at(site: str) -> Script:
+        return lambda test: f"x {site}" if test.plan and test.plan.aim.only in ((), (site,)) else ". elsewhere"
+
+    night(lambda test: "x a" if test.plan else ".", 4, options)
+    assert night(fails_at("a"), 1, options) == STILL
+    assert night.begun[0].test.plan.aim.only == ("a",)
+    assert night(fails_at("b"), 1, options) == (1, {"new": 1, "not seen": 1})
+    assert night(". c", 1, options) == (0, {"gone": 2})
+
+
+def test_an_aimed_example_keeps_the_large_values_that_the_search_chose(night: Nights) -> None:
+    def script(test: Test) -> str:
+        return "x a" if test.plan and test.plan.aim.enlarges_values and test.options else ". b"
+
+    assert night(script, 40, "etcd --world simulated") == NEW
+    assert night(script, 1, "etcd --world simulated") == STILL
+
+
+def test_a_running_cluster_gets_only_the_tests_of_todays_plan(night: Nights) -> None:
+    night(only(0), 2, "redis://127.0.0.1:1 --clients 3")
+    night(".", 2, "redis://127.0.0.1:1 --clients 2")
+    assert [job.test.clients for job in night.begun] == [2, 2]
+    assert night.document["not_seen"][0]["looked"] == 2
+
+
+def test_an_interrupted_or_killed_campaign_forgets_nothing(night: Nights) -> None:
+    assert night(lambda test: "x.^"[min(2, test.seed)], 4, "raft --markdown n.md") == NEW
+    assert Path("n.md").read_text().startswith("## n: 1 new cause; interrupted after 2 of 4 tests\n")
+    Path("runs/n/causes.json").unlink()
+    assert night("^", 5) == OPEN
+    assert night(lambda test: "." if test.seed == 0 else "^", 5, "raft --seed 4 --resume") == OPEN
+    assert night(".", 5, "raft --seed 4 --resume") == GONE
+    assert 0 not in {job.test.seed for job in night.begun}
+
+
+def test_damaged_files_do_not_stop_the_next_campaign(night: Nights) -> None:
+    night(only(0), 1)
+    Path("runs/n/causes.json").write_text("{")
+    assert night(only(0), 1) == STILL
+    assert "counted again" in night.printed.err
+    Path("runs/n-2/causes.json").unlink()
+    Path("runs/n-2/results.jsonl").write_text("nonsense\n")
+    assert night(only(0), 1) == STILL
+    assert "the causes of the campaign n-2 are not remembered" in night.printed.err
+    Path("runs/n-3/causes.json").write_text('{"format": 2}')
+    assert main.run(["campaign", "raft", "--name", "n"]) == 254
+
+
+def test_old_campaigns_are_removed_but_not_open_examples(night: Nights, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("splitbrain.bench.campaign.nights.NIGHTS", 2)
+    night(".", 1, "raft --name n-2")
+    night(only(1), 30)
+    (example,) = Path("runs/n").glob("*/test.json")
+    for _ in range(3):
+        assert night(".", 1) == OPEN
+    assert sorted(path.parent.name for path in Path("runs").glob("*/campaign.json")) == ["n", "n-2", "n-4", "n-5"]
+    assert example.exists()
+    assert night(".", 400) == GONE
+    assert not Path("runs/n").exists()
+
+
+def test_junit_has_one_failed_case_for_each_cause(night: Nights) -> None:
+    night(only(0, "v"), 100, "raft paxos")
+    night(lambda test: {100: "x", 101: "y", 102: "x"}.get(test.seed, "."), 4, "raft --junit n.xml")
+    cases = ElementTree.parse("n.xml").iter("testcase")
+    assert sorted((case.get("classname"), case.get("name"), case[0].tag) for case in cases) == [
+        ("paxos", "one-vote", "skipped"),
+        *(("raft", name, "failure") for name in ("lost write", "one-vote", "stale read")),
+    ]
+
+
+def remembered(failures: int, runs: int, passes: int, repeats: Repeats) -> Remembered:
+    example = Example(cause="", name="", sentence="", test={})
+    sample = Sample(test={}, failures=failures, runs=runs, passes=passes)
+    return Remembered(system="", system_name="", examples=(example,), samples=(sample,), repeats=repeats, last_seen="")
+
+
+@pytest.mark.parametrize(("failures", "runs", "missing"), [(3, 3, 3), (1, 10, 190), (1, 4, 76)])
+def test_the_missing_passes_are_told(failures: int, runs: int, missing: int) -> None:
+    assert missing_passes(remembered(failures, runs, 0, Repeats())) == missing
+
+
+@pytest.mark.parametrize(("of_test", "of_plan"), [(0.3, 0.3), (0.05, 0.05), (0.05, 0.3), (0.02, 0.7), (0.2, 0.02)])
+def test_a_bug_that_is_still_there_is_seldom_called_gone(of_test: float, of_plan: float) -> None:
+    """The bug is found in 20 runs, and its plan measured in 8. Then tests and repeats take turns until one fails."""
+    random, wrong, trials = Random(0), 0, 2000
+
+    def passes(rate: float) -> int:
+        return next(count for count in range(10**6) if random.random() < rate)
+
+    for _ in range(trials):
+        failures, measured = (
+            sum(random.random() < rate for _ in range(n)) for rate, n in ((of_test, 20), (of_plan, 8))
+        )
+        both = min(passes(of_test), passes(of_plan))
+        wrong += failures > 0 and is_gone(
+            remembered(failures, 20, both, Repeats(failures=measured, runs=8, passes=both))
+        )
+    assert wrong / trials <= 0.05
+
+
+@pytest.mark.parametrize(("failures", "before", "now"), [(1, 4, 3), (3, 3, 3), (2, 5, 6), (2, 3, 0)])
+def test_the_chance_is_that_of_all_ways_to_place_the_failures(failures: int, before: int, now: int) -> None:
+    all_before = sum(max(places) < before for places in combinations(range(before + now), failures))
+    assert chance_of_none(failures, before, now) == pytest.approx(all_before / comb(before + now, failures))
+
+
+@pytest.mark.slow
+def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    released = Path(__file__).parents[2] / "released" / "0.4"
+
+    def after_release(file: Path, *options: str) -> dict[str, list[dict[str, object]]]:
+        runs = tmp_path / str(len(options))
+        shutil.copytree(released / "campaign", runs / "contention")
+        main.run(["campaign", str(file), "--runs-dir", str(runs), "--keep", "0", "--json", *options])
+        return json.loads(capsys.readouterr().out)
+
+    same = after_release(released / "contention.toml")
+    assert [(cause["name"], cause["new"]) for cause in same["causes"]] == [("G2-item (write skew)", False)]
+    assert same["not_seen"] == []
+    fixed = tmp_path / "contention.toml"
+    fixed.write_text((released / "contention.toml").read_text().replace("bug =", "# bug ="))
+    (absent,) = after_release(fixed, "--seeds", "5")["not_seen"]
+    assert (absent["count_before"], absent["runs_before"], absent["looked"], absent["gone"]) == (3, 4, 10 + 8, True)

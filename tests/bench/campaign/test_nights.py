@@ -1,0 +1,85 @@
+"""Six nights of a user's store, with a rare bug, a fix and a second bug. All outputs give the same counts."""
+
+import re
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+from splitbrain.bench.campaign.store import read_repeats, read_rows
+from splitbrain.bench.cli import main
+from splitbrain.bench.serving.index import RunIndex
+from splitbrain.reports.templating import render_template
+
+STORE = """
+from dataclasses import replace
+from graded_register import Caller, Deployment, Register, system as graded
+
+class Store(Register):
+    def __init__(self):
+        super().__init__(None)
+
+    def on_Request(self, ctx, src, msg):
+        if not self.requests:
+            luck = [ctx.random.random() for _ in range({draws})][-1]
+            self.bug = {bug}
+        super().on_Request(ctx, src, msg)
+
+system = replace(graded, name="store", deploy=lambda *_: Deployment({{"s1": Store}}, {{"s1": "server"}}, Caller))
+"""
+RARE, SECOND = '"forgets" if luck < 0.25 else None', '"greedy"'
+
+
+@pytest.mark.slow
+def test_six_nights(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+
+    def night(bug: str, seed: int, seeds: int, draws: int = 1, known: tuple[str, ...] = ()) -> tuple[int, str]:
+        """The exit code, and the count of causes."""
+        Path("six_nights.py").write_text(STORE.format(bug=bug, draws=draws))
+        Path("n.toml").write_text(f'system = "six_nights.py"\nfaults = "none"\nkeys = 1\nknown = {[*known]}\n')
+        options = f"--seed {seed} --seeds {seeds} --operations 40 --keep 1 -j 1 --junit n.xml --markdown n.md"
+        code = main.run(["campaign", "n.toml", "--no-shrink", *options.split()])
+        *_, report, last = capsys.readouterr().out.splitlines()
+        headline, outcome = re.fullmatch(r"(.+): (.+?) in [\d.]+ s.*", last).groups()
+        served = render_template("runs.html", **RunIndex(Path("runs")).listing("", ""))
+        for page in (Path(report.removeprefix("Report: ")).read_text(), served):
+            assert re.search(r"<h1>(.*?)\s*</h1>", page)[1] == headline
+            assert outcome in page
+        assert Path("n.md").read_text().startswith(f"## n: {headline}\n\n{outcome}.")
+        suite = ElementTree.parse("n.xml").find("testsuite")
+        assert suite.findtext("system-out") == f"{headline}: {outcome}"
+        assert int(suite.get("failures")) == code
+        return code, headline
+
+    assert night(RARE, 0, 30) == (1, "1 new cause")
+    rows = list(read_rows(Path("runs/n")))
+    passing, (name,) = next(row.seed for row in rows if row.passed), {row.name for row in rows if not row.passed}
+    assert night(RARE, passing, 1) == (1, "1 cause still there")
+
+    # A change that fixes nothing, and with which the example and the test happen to pass.
+    (example,) = (row for row in read_repeats(Path("runs/n-2")) if row.repeats == "example")
+    draws = next(each for each in range(2, 50) if _passes(each, example.seed))
+    assert night(RARE, example.seed, 1, draws) == (1, "1 cause still there")
+    assert [row.passed for row in read_repeats(Path("runs/n-3")) if row.repeats == "example"] == [True]
+
+    assert night("None", 100, 30) == (0, "1 cause gone")
+    assert night(SECOND, 200, 2) == (1, "1 new cause")
+    assert night(SECOND, 300, 2, known=("store: quota",)) == (0, "1 known cause")
+
+    (history,) = RunIndex(Path("runs")).listing("", "")["histories"]
+    assert [column.night.directory for column in history.columns] == ["n-6", "n-5", "n-4", "n-3", "n-2", "n"]
+    second, first = history.rows
+    assert (second.cause.full_name, first.cause.full_name) == ("store: quota", f"store: {name}")
+    assert [cell.text for cell in second.cells] == ["2 runs", "2 runs", "", "", "", ""]
+    failures = f"{sum(not row.passed for row in rows)} runs"
+    assert [first.cells[each].text for each in (0, 1, 2, 4, 5)] == ["", "", "gone", "1 repeat", failures]
+
+
+def _passes(draws: int, seed: int) -> bool:
+    Path(f"changed_{draws}.py").write_text(STORE.format(bug=RARE, draws=draws))
+    options = f"--seed {seed} --faults none --keys 1 --operations 40 --no-shrink -q --runs-dir tried"
+    return main.run(["run", f"changed_{draws}.py", *options.split()]) == 0
