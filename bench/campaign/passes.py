@@ -78,10 +78,11 @@ def with_passes(sample: Sample, outcomes: Sequence[Outcome]) -> tuple[Sample, in
 def _chance(cause: Remembered) -> float:
     """Each test is weighed by itself, and so is the plan of the example if it has failed with other seeds.
 
-    If it has not, its passes count as those of its test, or for less if it is known to fail less often than that.
+    If it has not, its passes count as those of its test, or for less if it may fail less often than that: no
+    failure in n runs is taken as half a failure in n + 1.
     """
     repeats, (first, *others) = cause.repeats, cause.samples
-    weight = 0.0 if repeats.failures else min(1.0, first.runs / first.failures / (repeats.runs + 1))
+    weight = 0.0 if repeats.failures else min(1.0, first.runs / first.failures / 2 / (repeats.runs + 1))
     first = replace(first, passes=first.passes + repeats.test_passes + weight * repeats.passes)
     of_tests = prod(chance_of_none(each.failures, each.runs, each.passes) for each in (first, *others))
     return of_tests * chance_of_none(repeats.failures, repeats.runs, repeats.passes)

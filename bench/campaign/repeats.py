@@ -10,6 +10,7 @@ Repeats come in rounds. Each round depends only on the rows before it, so a resu
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import count
+from math import inf
 from typing import Final, NamedTuple
 
 from msgspec.structs import asdict, replace
@@ -31,8 +32,8 @@ FIRST_SEED: Final = 1_000_000
 """The other seeds begin here, far from those of the tests."""
 ROUND: Final = 8
 """The number of other seeds in a first round. Each later round has as many as all before it."""
-MOST: Final = 64
-"""The number of other seeds that a cause may get in one campaign, or as many as it has had tests if that is more."""
+MOST: Final = 32
+"""The number of other seeds that a cause may get in one campaign, unless the campaign has more tests than that."""
 MEASURED: Final = 3
 """A measurement ends after the round with so many failures, or when it has as many runs as a tenth of the tests."""
 
@@ -117,11 +118,12 @@ def _other_seeds(watch: Watch) -> Iterator[_Wanted]:
     """In real time a run costs as much as a test, so there is one round, and only if no test looks for the cause."""
     cause, example = watch.with_repeats(), watch.cause.examples[0]
     done = cause.repeats.tried - watch.cause.repeats.tried
-    if (done >= ROUND and is_gone(cause)) or done >= max(MOST, cause.frequency[1]):
+    most = max(MOST, watch.about.plan.size or inf)  # Otherwise the time limits them.
+    if done >= most or (done >= ROUND and is_gone(cause)):
         return
     place, test = watch.nearest(example.test), watch.updated(example.test)
     today = watch.about.plan.tests[place]
-    seeds = [FIRST_SEED + cause.repeats.tried + each for each in range(max(ROUND - done, done))]
+    seeds = [FIRST_SEED + cause.repeats.tried + each for each in range(int(min(max(ROUND - done, done), most - done)))]
     if test is None or watch.is_stuck:
         if not today.alone:
             was_aimed = bool(aim_of(example.test))

@@ -89,7 +89,7 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
             hint = f": did you mean {close[0]}?" if close else ": the keys are the options of `splitbrain run`"
             raise UsageError(f"there is no key {name!r}{hint}")
     for name, value in table.items():
-        if value == []:
+        if value == [] and name != KNOWN:
             raise UsageError(f"{name} is an empty list: give at least one value, or leave it out")
     seed = overrides.get(SEED, _number(table, SEED, 0) if SEED in table else 0)
     options = {name: _several(value) for name, value in table.items() if name not in OWN}

@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import socket
 from collections.abc import Callable
 from itertools import combinations
 from math import comb
@@ -19,6 +20,8 @@ from splitbrain.bench.campaign.passes import chance_of_none, is_gone, missing_pa
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.cli import main
 from splitbrain.reports.sites import RunSites
+
+pytestmark = pytest.mark.slow
 
 CAUSES = {
     "x": "linearizable: stale read, of get",
@@ -86,6 +89,7 @@ class Nights:
         code = main.run(["campaign", *own.split(), *options.split()])
         self._seed += seeds
         self.printed = self._capsys.readouterr()
+        assert self.printed.out, self.printed.err
         self.document = json.loads(self.printed.out)
         return code, self.document["counts"]
 
@@ -113,9 +117,9 @@ def test_the_example_is_repeated_first_and_a_cause_may_come_back(night: Nights) 
 
 
 def test_the_passes_of_nights_add_up(night: Nights) -> None:
-    assert night(only(0), 10) == NEW  # 1 failure in 10 runs takes 190 passes, and 64 repeats are added each night.
-    assert [night(".", 30), night(".", 30), night(".", 1)] == [OPEN, OPEN, GONE]
-    assert night.document["not_seen"][0]["looked"] == 61 + 2 * 64 + 8
+    assert night(only(0), 4) == NEW
+    assert [night(".", 28), night(".", 28), night(".", 20)] == [OPEN, OPEN, GONE]
+    assert night.document["not_seen"][0]["looked"] == 28 + 28 + 20 + 3 * 32
 
 
 def test_a_seed_counts_once(night: Nights) -> None:
@@ -150,7 +154,7 @@ def test_another_failure_of_the_example_is_a_new_cause_and_no_pass(night: Nights
 def test_a_cause_is_the_same_in_other_words(night: Nights, before: str, now: str) -> None:
     night(only(0, before), 1)
     assert night(only(0, now), 1) == STILL
-    assert night(".", 30) == GONE
+    assert night(".", 40) == GONE
 
 
 def test_another_sentence_in_another_run_is_another_cause(night: Nights) -> None:
@@ -192,7 +196,7 @@ def test_a_change_of_the_planted_bug_or_of_an_option_may_be_the_fix(night: Night
 
 
 def test_todays_test_stands_in_for_an_example_that_cannot_run(night: Nights) -> None:
-    night(only(0), 3, "raft --workload kv")
+    night("x", 3, "raft --workload kv")
     assert night(lambda test: "!" if test.workload == "kv" else ".", 1) == GONE
 
 
@@ -225,8 +229,10 @@ def test_an_aimed_example_keeps_the_large_values_that_the_search_chose(night: Ni
 
 
 def test_a_running_cluster_gets_only_the_tests_of_todays_plan(night: Nights) -> None:
-    night(only(0), 2, "redis://127.0.0.1:1 --clients 3")
-    night(".", 2, "redis://127.0.0.1:1 --clients 2")
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        url = f"redis://127.0.0.1:{server.getsockname()[1]} --faults none"
+        night(only(0), 2, f"{url} --clients 3")
+        night(".", 2, f"{url} --clients 2")
     assert [job.test.clients for job in night.begun] == [2, 2]
     assert night.document["not_seen"][0]["looked"] == 2
 
@@ -237,7 +243,7 @@ def test_an_interrupted_or_killed_campaign_forgets_nothing(night: Nights) -> Non
     Path("runs/n/causes.json").unlink()
     assert night("^", 5) == OPEN
     assert night(lambda test: "." if test.seed == 0 else "^", 5, "raft --seed 4 --resume") == OPEN
-    assert night(".", 5, "raft --seed 4 --resume") == GONE
+    assert night(".", 40, "raft --seed 4 --resume") == GONE
     assert 0 not in {job.test.seed for job in night.begun}
 
 
@@ -263,7 +269,7 @@ def test_old_campaigns_are_removed_but_not_open_examples(night: Nights, monkeypa
         assert night(".", 1) == OPEN
     assert sorted(path.parent.name for path in Path("runs").glob("*/campaign.json")) == ["n", "n-2", "n-4", "n-5"]
     assert example.exists()
-    assert night(".", 400) == GONE
+    assert night(".", 600) == GONE
     assert not Path("runs/n").exists()
 
 
@@ -313,7 +319,6 @@ def test_the_chance_is_that_of_all_ways_to_place_the_failures(failures: int, bef
     assert chance_of_none(failures, before, now) == pytest.approx(all_before / comb(before + now, failures))
 
 
-@pytest.mark.slow
 def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     released = Path(__file__).parents[2] / "released" / "0.4"
 
@@ -329,4 +334,4 @@ def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.Ca
     fixed = tmp_path / "contention.toml"
     fixed.write_text((released / "contention.toml").read_text().replace("bug =", "# bug ="))
     (absent,) = after_release(fixed, "--seeds", "5")["not_seen"]
-    assert (absent["count_before"], absent["runs_before"], absent["looked"], absent["gone"]) == (3, 4, 10 + 8, True)
+    assert (absent["count_before"], absent["runs_before"], absent["looked"], absent["gone"]) == (3, 4, 10 + 32, True)

@@ -14,13 +14,13 @@ from splitbrain.reports.templating import render_template
 
 STORE = """
 from dataclasses import replace
-from graded_register import Caller, Deployment, Register, system as graded
+from graded_register import Caller, Deployment, Register, Request, system as graded
 
 class Store(Register):
     def __init__(self):
         super().__init__(None)
 
-    def on_Request(self, ctx, src, msg):
+    def on_Request(self, ctx, src, msg: Request):
         if not self.requests:
             luck = [ctx.random.random() for _ in range({draws})][-1]
             self.bug = {bug}
