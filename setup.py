@@ -27,6 +27,7 @@ DATA = [
     "static/*",
     "templates/*",
     "templates/*/*.py",
+    "templates/c/*.c",
     "templates/compose/*.*",
     "templates/compose/tests/*",
     "templates/labs/*.md",

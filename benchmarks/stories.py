@@ -27,7 +27,7 @@ INTRODUCTION = """# Ten bugs, and how they came about
 
 Each was planted in a bundled system and found by a run. This is what the report of that run says, with a picture of the
 messages that took part. The bug itself stands at the end of each story: try to name it before.
-[Results](../docs/reference/results.md#the-story) says where stories come from.
+[The manual](../docs/how-to/failures.md#the-story) says what a story is.
 `python benchmarks/stories.py` writes this page.
 """
 

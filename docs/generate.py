@@ -26,7 +26,7 @@ from splitbrain.bench.driving.preparation import prepare
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.selection import PATTERNS
+from splitbrain.nemesis.selection import KINDS, PATTERNS
 from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS
 from splitbrain.systems.external.declare import MINORITY
 
@@ -108,6 +108,10 @@ def api() -> str:
     return "\n\n".join(filter(None, [*sections, "## Other names", others]))
 
 
+def kinds() -> str:
+    return _table(("kind", "what happens"), [(f"`{name}`", does) for name, does in KINDS.items()])
+
+
 def faults() -> str:
     meanings = {name: about.does for name, about in FAMILIES.items()} | dict(PATTERNS)
     return _table(("fault", "what happens"), [(f"`{name}`", does) for name, does in meanings.items()])
@@ -129,12 +133,12 @@ def faults_by_world() -> str:
             "simulated nodes": (nodes, {}),
             "simulated service": (("tested:system",), {}),
             "simulated Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}, "world": "simulated"}),
-            "simulated database": (("etcd",), {"world": "simulated"}),
+            "simulated server": (("etcd",), {"world": "simulated"}),
             "local nodes": (nodes, {"world": "local", "network": "namespaces"}),
-            "local database": (("etcd",), {"network": "namespaces"}),
+            "local server": (("etcd",), {"network": "namespaces"}),
             "local Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),
             "remote nodes": (nodes, hosts),
-            "remote database": (("etcd",), {**hosts, "network": "proxies"}),
+            "remote server": (("etcd",), {**hosts, "network": "proxies"}),
             "running cluster": ((str(cluster),), {}),
         }
         rows: dict[tuple[str, ...], list[str]] = {}
@@ -147,16 +151,6 @@ def faults_by_world() -> str:
 
 def shapes() -> str:
     return _table(("shape", "links that are cut"), [(f"`{name}`", shape.summary) for name, shape in SHAPES.items()])
-
-
-def workloads() -> str:
-    return _table(
-        ("workload", "operations"), [(f"`{name}`", catalogue.workload(name).summary) for name in catalogue.WORKLOADS]
-    )
-
-
-def systems() -> str:
-    return ", ".join(f"`{name}`" for name in catalogue.SYSTEMS)
 
 
 def levels() -> str:
@@ -174,8 +168,8 @@ def transaction_anomalies() -> str:
 PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
     for part in (
-        *(commands, api, systems, workloads),
-        *(faults, faults_by_world, shapes),
+        *(commands, api),
+        *(kinds, faults, faults_by_world, shapes),
         *(levels, anomalies, transaction_anomalies),
     )
 }

@@ -246,7 +246,7 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
         "start with the marked transaction: it has missed a write",
     ),
 }
-"""The same for those of transactions, of which docs/reference/anomalies.md has a table."""
+"""The same for those of transactions, of which docs/reference/models.md has a table."""
 
 
 def about(anomaly: str) -> str:

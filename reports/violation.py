@@ -25,7 +25,7 @@ _TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
 
 
 class Violation(msgspec.Struct, frozen=True, kw_only=True):
-    """One thing that was wrong; docs/reference/json.md describes the fields."""
+    """One thing that was wrong; docs/reference/results.md describes the fields."""
 
     kind: str
     found_by: str

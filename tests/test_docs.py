@@ -15,7 +15,6 @@ from samples.handmade import build
 import splitbrain
 from splitbrain import check
 from splitbrain.bench.cli.campaign_file import read
-from splitbrain.bench.cli.main import run
 from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS
 from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
@@ -28,7 +27,8 @@ from splitbrain.nemesis.selection import PATTERNS
 ROOT = Path(__file__).resolve().parents[1]
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
 PAGES = sorted((ROOT / "docs").rglob("*.md"))
-DOCUMENTS = [*ROOT.glob("*.md"), *ROOT.glob("benchmarks/*.md"), ROOT / "checkers/README.md", *PAGES]
+READMES = (path for layer in LAYERS for path in (ROOT / layer).rglob("*.md") if "templates" not in path.parts)
+DOCUMENTS = sorted([*ROOT.glob("*.md"), *ROOT.glob("benchmarks/*.md"), *READMES, *PAGES])
 
 
 def test_the_map_of_the_architecture_names_every_folder() -> None:
@@ -44,68 +44,54 @@ def test_the_map_of_the_architecture_names_every_folder() -> None:
     assert {folder for folder in named if not (ROOT / folder).is_dir()} == set()
 
 
-@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
+def anchors(document: Path) -> set[str]:
+    headings = re.findall(r"^#+ (.*)", document.read_text(), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings}
+
+
+@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
 def test_links_lead_somewhere(document: Path) -> None:
-    for target in re.findall(r"\]\(([^)#:]+)[)#]", document.read_text()):
-        assert (document.parent / target).exists(), target
+    prose = re.sub(r"```.*?```", "", document.read_text(), flags=re.DOTALL)
+    for path, anchor in re.findall(r"\]\(([^)#:]*)(?:#([^)]+))?\)", prose):
+        target = document.parent / path if path else document
+        assert target.exists(), path
+        assert not anchor or anchor in anchors(target), f"{path}#{anchor}"
+
+
+def test_the_source_names_only_pages_that_exist() -> None:
+    sources = (path for layer in LAYERS for path in (ROOT / layer).rglob("*.py"))
+    named = {page for path in sources for page in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text())}
+    assert named
+    assert {page for page in named if not (ROOT / page).exists()} == set()
 
 
 def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> None:
     text = (ROOT / "docs/reference/faults.md").read_text()
     for name in (*FAMILIES, *PATTERNS, *SHAPES, *filter(None, MESSAGES), *get_args(Moment)):
         assert f"`{name}`" in text, name
-    schedules = re.findall(r"```json\n(.*?)```", text, flags=re.DOTALL)
-    for schedule, faults in zip(schedules, (1, 3, 3), strict=True):
+    schedules = re.findall(r"```json\n(.*?)```", text + (ROOT / "nemesis/README.md").read_text(), flags=re.DOTALL)
+    for schedule, faults in zip(schedules, (3, 3), strict=True):
         (tmp_path / "schedule.json").write_text(schedule)
         assert len(load_schedule(tmp_path / "schedule.json")) == faults
 
 
-def test_the_files_of_campaigns_are_as_they_are_described(tmp_path: Path) -> None:
-    page = (ROOT / "docs/how-to/campaigns.md").read_text()
-    example, nightly = re.findall(r"```toml\n(.*?)```", page, flags=re.DOTALL)
+def test_the_file_of_a_campaign_is_as_it_is_described(tmp_path: Path) -> None:
+    (example,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/how-to/campaigns.md").read_text(), flags=re.DOTALL)
     (tmp_path / "campaign.toml").write_text(example)
     assert len(read(tmp_path / "campaign.toml").tests) == 9
-    (tmp_path / "nightly.toml").write_text(nightly.replace("my_etcd.py", "etcd"))
-    assert len(read(tmp_path / "nightly.toml").tests) == 2
 
 
-def test_the_example_of_the_readme_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    history = re.search(r"```\n(\{\"format\".*?)```", (ROOT / "docs/reference/histories.md").read_text(), re.DOTALL)
-    example = re.search(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-    assert history
-    assert example
-    (tmp_path / "history.jsonl").write_text(history[1])
-    monkeypatch.chdir(tmp_path)
-    names: dict[str, object] = {}
-    exec(example[1], names)
-    assert getattr(names["verdict"], "validity", None) == "valid"
-
-
-def test_the_model_in_the_docs_finds_the_history_beside_it_wrong(
+def test_the_model_in_the_docs_finds_two_withdrawals_wrong(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     text = (ROOT / "docs/how-to/workloads.md").read_text()
     example = re.search(r"```python\n(import splitbrain.*?)```", text, re.DOTALL)
-    history = re.search(r"```\n(\{\"format\".*?)```", text, re.DOTALL)
     assert example
-    assert history
-    (tmp_path / "account.jsonl").write_text(history[1])
+    withdrawals = [(client, "withdraw", 10, True, "ok", 2, 3) for client in (0, 1)]
+    splitbrain.save(build([(0, "deposit", 10, None, "ok", 0, 1), *withdrawals]), tmp_path / "account.jsonl")
     monkeypatch.chdir(tmp_path)
     exec(example[1], {})
     assert capsys.readouterr().out.startswith("invalid ")
-
-
-@pytest.mark.slow
-def test_the_demo_prints_what_the_tutorial_shows(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], brief: None
-) -> None:
-    monkeypatch.chdir(tmp_path)
-    assert run(["demo"]) == 0
-    printed = capsys.readouterr().out.splitlines()
-    blocks = re.findall(r"```(\w*)\n(.*?)```", (ROOT / "docs/tutorial/split-brain.md").read_text(), re.DOTALL)
-    shown = "".join(text for language, text in blocks if not language).splitlines()
-    assert len(shown) > 5
-    assert {*shown} - {*printed} == set()
 
 
 def test_the_model_that_looks_at_the_answer() -> None:
@@ -124,24 +110,15 @@ def test_all_models_are_described() -> None:
         assert re.search(rf"`{name}[:`]", text), name
 
 
-@pytest.mark.slow
-def test_the_page_for_python_runs_as_it_stands(
+def test_the_examples_of_checks_in_python_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = (ROOT / "docs/how-to/python.md").read_text()
-    history = re.search(r"```\n(\{\"format\".*?)```", (ROOT / "docs/reference/histories.md").read_text(), re.DOTALL)
-    assert history
-    (tmp_path / "history.jsonl").write_text(history[1])
+    text = (ROOT / "docs/how-to/check.md").read_text()
+    (history,) = re.findall(r"```json\n(.*?)```", text, re.DOTALL)
+    (tmp_path / "history.jsonl").write_text(history)
     monkeypatch.chdir(tmp_path)
-    (plan,) = re.findall(r"```toml\n(.*?)```", text, re.DOTALL)
-    Path("contention.toml").write_text(plan)
-    assert run(["campaign", "contention.toml", "--processes", "1"]) == 1
-    capsys.readouterr()
-    names: dict[str, object] = {}
-    for example in re.findall(r"```python\n(.*?)```", text, re.DOTALL):
-        exec(example, names)
-        printed = capsys.readouterr().out
-        assert not printed or f"```\n{printed}```" in text, printed
+    exec("".join(re.findall(r"```python\n(.*?)```", text, re.DOTALL)), {})
+    assert "read x = 1" in capsys.readouterr().out
 
 
 def test_the_index_names_every_page_of_the_manual() -> None:
@@ -150,7 +127,7 @@ def test_the_index_names_every_page_of_the_manual() -> None:
 
 
 def test_the_readme_is_short() -> None:
-    assert len((ROOT / "README.md").read_text().split()) <= 800
+    assert len((ROOT / "README.md").read_text().splitlines()) <= 70
 
 
 def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
@@ -172,7 +149,8 @@ def test_the_generated_parts_are_current() -> None:
 
 
 def test_the_invariant_of_the_manual_holds_for_raft_and_finds_two_leaders(monkeypatch: pytest.MonkeyPatch) -> None:
-    example = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/own-nodes.md").read_text(), re.DOTALL)[-1]
+    section = (ROOT / "systems/TEACHING.md").read_text().partition("### Invariants")[2]
+    example = re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0]
     module = ModuleType("watched")
     monkeypatch.setitem(sys.modules, module.__name__, module)
     exec(example, vars(module))

@@ -17,12 +17,14 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.cli.new import KINDS, TEMPLATES
 from splitbrain.bench.worlds.simulated import Simulation
 
-DOCS = Path(__file__).parents[1] / "docs"
-PAGES = ("own-service", "own-server", "workloads", "maelstrom", "own-nodes")
-PAGE = "\n".join(next(DOCS.glob(f"*/{name}.md")).read_text() for name in PAGES)
+ROOT = Path(__file__).parents[1]
+GUIDES = (ROOT / "docs/how-to" / f"{name}.md" for name in ("own-server", "workloads"))
+TEACHING = (ROOT / "systems/TEACHING.md").read_text()
+NODES = TEACHING[TEACHING.index("## Write nodes and invariants") : TEACHING.index("## Nodes")]
+PAGE = "\n".join([*(guide.read_text() for guide in GUIDES), NODES])
 FILES = dict(re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PAGE, re.DOTALL))
 SHELL = "".join(re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL))
-COMMANDS = re.findall(r"^splitbrain run ([^#\n]*)$", SHELL, re.MULTILINE)
+COMMANDS = re.findall(r"^splitbrain run (?!.*--until-failure|.*# fails)([^#\n]*)", SHELL, re.MULTILINE)
 UNSHOWN = {"registerd.py", "registers.py"}
 """The files of a project that no page shows."""
 SEEDS = range(40)
@@ -85,15 +87,10 @@ def test_the_page_and_the_projects_are_one() -> None:
     assert {name: written[name] for name in written.keys() - UNSHOWN}.items() <= FILES.items()
 
 
-def test_the_adapter_for_mongodb_is_short() -> None:
-    assert len(FILES["my_mongo.py"].splitlines()) <= 50
-    assert not re.search(r"\._[a-z]", FILES["my_mongo.py"])
-
-
 @pytest.mark.slow
 def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -> None:
     source = shutil.copytree(pasted, tmp_path / "source", ignore=shutil.ignore_patterns("runs", "__pycache__"))
-    (project,) = re.findall(r"```toml\n(.*?)```", PAGE, re.DOTALL)
+    (project,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/adapters.md").read_text(), re.DOTALL)
     (source / "pyproject.toml").write_text(project)
     pytest.importorskip("setuptools")
     # An editable installation with nothing around it: pip would fetch what it needs first, and take ten times as long.
@@ -111,12 +108,12 @@ def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -
 
 @pytest.mark.slow
 def test_new_projects_pass_their_own_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """The service has a bug; test_tutorial.py finds and fixes it."""
+    """The service and the server in C have bugs, which test_tutorial.py finds."""
     for kind in KINDS:
         place = tmp_path / f"a {kind}"
         assert main.run(["new", str(place), "--kind", kind]) == 0
         commands = capsys.readouterr().out.partition("Next:\n")[2].splitlines()
-        assert commands[0].startswith(f"  cd '{place}' && splitbrain run ")
+        assert commands[0].startswith(f"  cd '{place}' && {'cc' if kind == 'c' else 'splitbrain run'} ")
         assert len(commands) == 3
     assert " passed" in called(tmp_path, "pytest", "-q", "-p", "no:cacheprovider", "--ignore", "a service")
 
@@ -143,7 +140,7 @@ def test_a_new_project_replaces_nothing(
     assert main.run(["new", "other", "--kind", "sever"]) == 254
     assert capsys.readouterr().err == (
         "splitbrain: tickets.py/inside: cannot be written: Not a directory\n"
-        "splitbrain: --kind sever: there are service, server, compose, maelstrom, nodes\n"
+        "splitbrain: --kind sever: there are service, server, c, compose, maelstrom, nodes\n"
     )
 
 
@@ -157,8 +154,7 @@ def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch
 
 
 def test_the_node_of_the_reference_page_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    page = (DOCS / "reference/nodes.md").read_text()
-    (code,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    (code,) = re.findall(r"```python\n(.*?)```", TEACHING.partition("## Nodes")[2], re.DOTALL)
     module = ModuleType("reference_page")
     monkeypatch.setitem(sys.modules, module.__name__, module)
     exec(code, vars(module))

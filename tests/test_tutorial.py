@@ -1,65 +1,61 @@
-"""The tutorial, followed as a reader does: its commands, its file and its fix."""
+"""The tutorial and the other transcripts, followed as a reader does: their commands, their files and their fixes."""
 
-import os
 import re
-import shlex
-import subprocess
-import sys
-from collections.abc import Iterator
+import runpy
+import shutil
 from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.cli.main import run
 from splitbrain.bench.cli.new import TEMPLATES
+from splitbrain.bench.worlds.tracer.self_test import obstacle
 
-TUTORIAL = Path(__file__).parents[1] / "docs" / "tutorial"
-FAILING = re.compile(r"splitbrain (explain|replay|shrink)|--until-failure|# fails")
-"""The commands whose exit code is 1, because they show a failure."""
-
-
-def blocks(*pages: str) -> Iterator[tuple[str, str]]:
-    """The language and the text of each block of code."""
-    for page in pages:
-        yield from re.findall(r"```(\w*)\n(.*?)```", (TUTORIAL / f"{page}.md").read_text(), re.DOTALL)
+DOCS = Path(__file__).parents[1] / "docs"
+TRANSCRIPTS = runpy.run_path(str(DOCS / "transcripts.py"))
 
 
-def test_the_tutorial_shows_the_code_that_new_writes() -> None:
-    files = [path.read_text() for path in (TEMPLATES / "service").glob("*.py")]
-    shown = [text for language, text in blocks("store", "fix") if language == "python"]
-    assert len(shown) == 3
-    for text in shown:
-        assert any(" ".join(text.split()) in " ".join(file.split()) for file in files), text
+@pytest.mark.parametrize(
+    ("page", "adapter"), [("tutorial/find.md", "c/kv.py"), ("how-to/own-service.md", "service/tested.py")]
+)
+def test_a_page_shows_the_adapter_that_new_writes(page: str, adapter: str) -> None:
+    assert f"```python\n{(TEMPLATES / adapter).read_text()}```" in (DOCS / page).read_text()
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-def test_the_bug_is_found_fixed_and_kept_as_a_test(tmp_path: Path, brief: None) -> None:
-    environment = os.environ | {
-        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
-        "PYTEST_PLUGINS": "splitbrain.bench.suites.pytest_plugin",
-    }
-    folder, printed = tmp_path, {}
-    for language, text in blocks("split-brain", "store", "fix", "campaign"):
-        if language == "toml":
-            (folder / "nightly.toml").write_text(text)
-        elif language == "diff":
-            store, removed = folder / "store.py", re.sub(r"(?m)^-", "", text)
-            assert removed in store.read_text()
-            store.write_text(store.read_text().replace(removed, ""))
-        elif language == "sh":
-            for line in text.splitlines():
-                words = shlex.split(line, comments=True)
-                if words[0] == "cd":
-                    folder /= words[1]
-                    continue
-                command = [sys.executable, "-m", *words]
-                done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
-                printed[line] = done.stdout + done.stderr
-                assert done.returncode == (1 if FAILING.search(line) else 0), f"{line}\n{printed[line]}"
-    (found,) = (text for line, text in printed.items() if "--until-failure" in line)
-    assert "INVALID  not linearizable: " in found
-    assert "raises TimeoutError at store.py:47" in found
-    assert "before any other server has it" in " ".join((folder / "test_partition.py").read_text().split())
-    assert "1 failed" in printed["pytest test_partition.py  # fails"]
-    assert "1 passed" in printed["pytest test_partition.py"]
-    assert " passed" in printed["pytest test_store.py"]
+@pytest.mark.parametrize("name", TRANSCRIPTS["SESSIONS"])
+def test_the_commands_print_what_the_pages_show(name: str, tmp_path: Path) -> None:
+    session = TRANSCRIPTS["SESSIONS"][name]
+    if session.has_servers and (obstacle() or not shutil.which("cc")):
+        pytest.skip(obstacle() or "there is no C compiler")
+    for page, text in TRANSCRIPTS["current"](session, tmp_path).items():
+        assert page.read_text() == text, f"if the new output is right, run python docs/transcripts.py {name}"
+
+
+def test_the_transcripts_of_the_tutorial_show_what_its_text_tells() -> None:
+    """Writing them anew must not hide that the bug is no longer found, or no longer fixed."""
+    pages = "".join((DOCS / "tutorial" / f"{page}.md").read_text() for page in ("find", "fix", "campaign"))
+    shown = "".join(re.findall(r"```console\n(.*?)```", pages, re.DOTALL))
+    steps = (
+        "VALID",
+        "lost write",
+        "The place: .* truncated",
+        "Same as",
+        "2 failed",
+        ".* truncates",
+        "2 passed",
+        "2 passed",
+    )
+    assert re.search("".join(rf"^{step}(?s:.*)" for step in steps), shown, re.MULTILINE)
+
+
+@pytest.mark.slow
+def test_the_bug_of_the_service_is_the_one_that_its_page_names(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (search,) = re.findall(r"^splitbrain (run .*--until-failure)", (DOCS / "how-to/own-service.md").read_text(), re.M)
+    assert run(["new", str(tmp_path), "--kind", "service"]) == 0
+    monkeypatch.chdir(tmp_path)
+    assert run([*search.split(), "--seed", "1", "-j", "1"]) == 1
+    assert "raises TimeoutError at store.py:47" in capsys.readouterr().out

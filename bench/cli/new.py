@@ -41,6 +41,10 @@ KINDS: Final = {
             PYTEST,
         ),
     ),
+    "c": Kind(
+        "one server in C, with the bug that the tutorial finds",
+        ("cc -g -pthread -o kvd kvd.c", "splitbrain run kv.py --until-failure", "splitbrain explain"),
+    ),
     "compose": Kind(
         "an application in a compose file, with tests in shell",
         (

@@ -15,7 +15,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.cli.list import KINDS
 from splitbrain.bench.directories.directory import read_recorded
 
-MANUAL = (Path(__file__).resolve().parents[2] / "docs/reference/json.md").read_text()
+MANUAL = (Path(__file__).resolve().parents[2] / "docs/reference/results.md").read_text()
 TWICE = "exactly_once --bug no-table --faults copies.json --seed 0 --operations 20"
 COPIES = '[{"family": "messages.duplicate", "at": 0, "lasts": "2s", "rate": 0.5, "delay": "20ms"}]'
 Ask = Callable[[str], Any]

@@ -31,7 +31,7 @@ def test_the_reference_passes_with_its_invariants(system: str, case: Case) -> No
 
 @pytest.mark.parametrize("lab", LABS)
 def test_the_manual_has_the_cases_and_the_points(lab: str) -> None:
-    page = (Path(__file__).parents[2] / "docs/how-to/labs.md").read_text()
+    page = (Path(__file__).parents[2] / "systems/TEACHING.md").read_text()
     [row] = (line for line in page.splitlines() if line.startswith(f"| `{lab}` |"))
     assert row.endswith(f"| {len(cases_of(lab))} | {sum(case.points for case in cases_of(lab))} |")
 

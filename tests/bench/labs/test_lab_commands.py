@@ -367,7 +367,7 @@ class Server(Server):
 
 @pytest.mark.slow
 def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.CaptureFixture[str]) -> None:
-    page = (Path(__file__).parents[3] / "docs/how-to/labs.md").read_text()
+    page = (Path(__file__).parents[3] / "systems/TEACHING.md").read_text().partition("## Write nodes")[0]
     Path("tickets").mkdir()
     Path("tickets/cases.py").write_text(re.findall(r"(?s)```python\n(.*?)```", page)[-1])
     Path("tickets/task.md").write_text("# Tickets")

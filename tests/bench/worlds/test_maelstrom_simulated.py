@@ -301,7 +301,7 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
 @pytest.mark.slow
 def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure(toolchain: Callable[[str], None]) -> None:
     toolchain("go")
-    guide = (Path(__file__).parents[3] / "docs" / "how-to" / "any-language.md").read_text()
+    guide = (Path(__file__).parents[3] / "docs" / "how-to" / "maelstrom.md").read_text()
     source, commands = re.findall(r"```(?:go|sh)\n(.*?)```", guide, re.DOTALL)
     Path("main.go").write_text(source)
     build, search, *others = map(shlex.split, commands.splitlines())

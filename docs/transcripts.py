@@ -1,0 +1,110 @@
+"""Runs the commands that the README and the manual show, and writes their output anew: python docs/transcripts.py
+
+A transcript is a block of `console` below the line `<!-- transcript -->`. With `<!-- transcript: PATTERN -->`, it shows
+only the lines of output that match the regular expression. The other steps of a reader are followed too: a block
+after "this as `NAME`:" is saved, and a block of `diff` is applied.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass
+from itertools import groupby
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+STEP = re.compile(
+    r"<!-- transcript(?:: (?P<shown>[^\n]*))? -->\n```console\n(?P<transcript>.*?)```"
+    r"|this as `(?P<name>[\w.]+)`:\n\n```\w*\n(?P<content>.*?)```"
+    r"|```diff\n(?P<diff>.*?)```",
+    re.DOTALL,
+)
+RUN_ID = re.compile(r"\b[0-9a-f]{12}\b")
+TIME = re.compile(r"\b\d[\d.–]* ?s\b")
+
+
+@dataclass(frozen=True)
+class Session:
+    """Pages whose commands run one after the other, beginning in an empty folder."""
+
+    pages: tuple[str, ...]
+    quoted_in: tuple[str, ...] = ()
+    """Pages that show some of the same commands."""
+    has_servers: bool = False
+    """The virtual times of real servers depend on the machine's libraries, so they are left out."""
+
+
+SESSIONS = {
+    "tutorial": Session(
+        ("docs/tutorial/find.md", "docs/tutorial/fix.md", "docs/tutorial/campaign.md"), ("README.md",), has_servers=True
+    ),
+    "demo": Session(("docs/how-to/failures.md",)),
+    "history": Session(("docs/how-to/check.md",)),
+}
+
+
+def current(session: Session, folder: Path) -> dict[Path, str]:
+    """The text of each page of the session, with the output that its commands give now."""
+    reader = Reader(folder, hides_times=session.has_servers)
+    texts = {ROOT / page: STEP.sub(reader.follow, (ROOT / page).read_text("utf-8")) for page in session.pages}
+    return texts | {ROOT / page: STEP.sub(reader.quote, (ROOT / page).read_text("utf-8")) for page in session.quoted_in}
+
+
+class Reader:
+    """Does what a page says, in a folder."""
+
+    def __init__(self, folder: Path, *, hides_times: bool) -> None:
+        self._folder = folder
+        self._hides_times = hides_times
+        self._outputs: dict[str, str] = {}
+
+    def follow(self, step: re.Match[str]) -> str:
+        if step["name"]:
+            (self._folder / step["name"]).write_text(step["content"])
+        elif step["diff"]:
+            self._apply(step["diff"])
+        else:
+            self._outputs |= {command: self._run(command) for command in _commands(step)}
+        return self.quote(step)
+
+    def quote(self, step: re.Match[str]) -> str:
+        """The step, with the output that its commands have last given."""
+        if not step["transcript"]:
+            return step[0]
+        lines = (f"$ {each}\n{_excerpt(self._outputs[each], step['shown'] or '')}" for each in _commands(step))
+        return step[0].replace(step["transcript"], "".join(lines))
+
+    def _run(self, command: str) -> str:
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("SPLITBRAIN_")}
+        environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        done = subprocess.run(command, shell=True, cwd=self._folder, env=environment, capture_output=True, text=True)
+        if done.returncode and (done.returncode != 1 or not done.stdout):  # A failure that was found exits with 1.
+            raise RuntimeError(f"`{command}` has exited with {done.returncode}:\n{done.stdout}{done.stderr}")
+        self._folder = self._folder.joinpath(*re.findall(r"\bcd (\S+)", command))
+        output = RUN_ID.sub("ID", done.stdout)
+        return TIME.sub("… s", output) if self._hides_times else output
+
+    def _apply(self, diff: str) -> None:
+        lines = diff.splitlines(keepends=True)
+        before, after = ("".join(line[1:] for line in lines if line[0] != other) for other in "+-")
+        (file,) = (path for path in self._folder.glob("*.*") if path.is_file() and before in path.read_text())
+        file.write_text(file.read_text().replace(before, after))
+
+
+def _commands(step: re.Match[str]) -> list[str]:
+    return re.findall(r"^\$ (.*)", step["transcript"], re.MULTILINE)
+
+
+def _excerpt(output: str, pattern: str) -> str:
+    """The lines that match, with `…` for those between them."""
+    groups = groupby(output.splitlines(keepends=True), key=lambda line: bool(re.search(pattern, line)))
+    return "…\n".join("".join(lines) for is_shown, lines in groups if is_shown)
+
+
+if __name__ == "__main__":
+    for name in sys.argv[1:] or SESSIONS:
+        with tempfile.TemporaryDirectory() as scratch:
+            for path, text in current(SESSIONS[name], Path(scratch)).items():
+                path.write_text(text, "utf-8")
