@@ -26,7 +26,7 @@ from splitbrain.bench.driving.preparation import prepare
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.partitions import SHAPES
-from splitbrain.nemesis.selection import KINDS, PATTERNS
+from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS
 from splitbrain.systems.external.declare import MINORITY
 
@@ -108,10 +108,6 @@ def api() -> str:
     return "\n\n".join(filter(None, [*sections, "## Other names", others]))
 
 
-def kinds() -> str:
-    return _table(("kind", "what happens"), [(f"`{name}`", does) for name, does in KINDS.items()])
-
-
 def faults() -> str:
     meanings = {name: about.does for name, about in FAMILIES.items()} | dict(PATTERNS)
     return _table(("fault", "what happens"), [(f"`{name}`", does) for name, does in meanings.items()])
@@ -169,7 +165,7 @@ PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
     for part in (
         *(commands, api),
-        *(kinds, faults, faults_by_world, shapes),
+        *(faults, faults_by_world, shapes),
         *(levels, anomalies, transaction_anomalies),
     )
 }

@@ -43,7 +43,7 @@ KINDS: Final = {
     ),
     "c": Kind(
         "one server in C, with the bug that the tutorial finds",
-        ("cc -g -pthread -o kvd kvd.c", "splitbrain run kv.py --until-failure", "splitbrain explain"),
+        ("cc -g -pthread -o kvd kvd.c", "splitbrain run kv.py --world simulated --until-failure", "splitbrain explain"),
     ),
     "compose": Kind(
         "an application in a compose file, with tests in shell",

@@ -43,6 +43,5 @@ system = external(
     Kvd(),
     workloads=("read_write",),
     servers=1,
-    world="simulated",
     defaults={"clients": 1, "keys": 1, "operations": 20},
 )
