@@ -149,6 +149,11 @@ def shapes() -> str:
     return _table(("shape", "links that are cut"), [(f"`{name}`", shape.summary) for name, shape in SHAPES.items()])
 
 
+def names() -> str:
+    lists = {"teaching systems": catalogue.SYSTEMS, "workloads": catalogue.WORKLOADS}
+    return _table(("of", "names"), [(of, ", ".join(f"`{name}`" for name in each)) for of, each in lists.items()])
+
+
 def levels() -> str:
     return _table(("level", "promise"), [(f"`{level}`", promise) for level, promise in LEVELS.items()])
 
@@ -164,7 +169,7 @@ def transaction_anomalies() -> str:
 PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
     for part in (
-        *(commands, api),
+        *(commands, names, api),
         *(faults, faults_by_world, shapes),
         *(levels, anomalies, transaction_anomalies),
     )
