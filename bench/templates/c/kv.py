@@ -26,6 +26,9 @@ class Client:
             raise Unknown("the connection has ended")
         return answer
 
+    def close(self) -> None:
+        self.file.close()
+
 
 class Kvd(Database):
     ports = (7000,)
