@@ -237,12 +237,20 @@ def _written_types(value: Any) -> dict[str, str]:
 
 
 def _meanings(value: Callable[..., object]) -> dict[str, str]:
-    """The entries below `Args:` in the docstring. A field of `Test` that is an option has the option's help."""
+    """The entries below `Args:` in the docstring. A field of `Test` that is an option only names the option."""
     section = (inspect.getdoc(value) or "").partition("\nArgs:\n")[2]
     meanings = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.MULTILINE))
     if value is splitbrain.Test:
-        return {name: option.help.replace("; repeatable", "") for name, option in OPTIONS.items()} | meanings
+        return {name: _as_option(name) for name, option in OPTIONS.items() if option.help} | meanings
     return meanings
+
+
+def _as_option(name: str) -> str:
+    """The flag of a field of `Test`, and the default that its help describes."""
+    option = OPTIONS[name]
+    flag = next((flag for flag in option.flags if flag.startswith("--")), f"--{name.replace('_', '-')}")
+    default = DEFAULT_IN_HELP.search(option.help)
+    return f"As `{flag}`.{default[0] if default else ''}"
 
 
 def _default(parameter: inspect.Parameter, written_type: str) -> str:

@@ -81,17 +81,12 @@ def test_the_file_of_a_campaign_is_as_it_is_described(tmp_path: Path) -> None:
     assert len(read(tmp_path / "campaign.toml").tests) == 9
 
 
-def test_the_model_in_the_docs_finds_two_withdrawals_wrong(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    text = (ROOT / "docs/how-to/workloads.md").read_text()
-    example = re.search(r"```python\n(import splitbrain.*?)```", text, re.DOTALL)
-    assert example
-    withdrawals = [(client, "withdraw", 10, True, "ok", 2, 3) for client in (0, 1)]
-    splitbrain.save(build([(0, "deposit", 10, None, "ok", 0, 1), *withdrawals]), tmp_path / "account.jsonl")
-    monkeypatch.chdir(tmp_path)
-    exec(example[1], {})
-    assert capsys.readouterr().out.startswith("invalid ")
+def test_the_model_in_the_docs_allows_only_one_withdrawal() -> None:
+    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/workloads.md").read_text(), re.DOTALL)
+    names: dict[str, Any] = {}
+    exec(next(example for example in examples if "withdraw" in example), names)
+    assert check(names["history"], names["account"]).validity == "invalid"
+    assert check(names["history"][:2], names["account"]).validity == "valid"
 
 
 def test_the_model_that_looks_at_the_answer() -> None:
