@@ -113,6 +113,10 @@ class Cause:
         return self.parts[0].group.failed
 
     @property
+    def is_inconclusive(self) -> bool:
+        return self.parts[0].group.is_inconclusive
+
+    @property
     def status(self) -> Status:
         """In the first campaign of a name, every failure has the status `new`."""
         if self.known or not self.failed:

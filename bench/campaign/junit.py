@@ -12,18 +12,18 @@ from .causes import Cause
 from .memory import Remembered, Status
 from .tally import Kind
 from .triage import Triage
-from .words import absence, counted_name, mark, repeated
+from .words import absence, counted_name, is_tolerated, mark, repeated
 
 TAGS: Final[Mapping[Status, str]] = {"known": "skipped", "not tested": "skipped", "gone": "system-out"}
 """The element in the case of a cause with this status. All other causes are failures."""
 
 
 def junit(name: str, triage: Triage, *, interrupted: bool = False) -> str:
-    """The file. Besides the causes, it has a green case for each kind of test whose runs have all passed."""
+    """The file. Besides the causes, it has a green case for each kind of test with passes and no failure."""
     tally = triage.tally
-    with_cause = {kind for cause in triage.causes for kind in cause.kinds}
+    with_cause = {kind for cause in triage.causes if not is_tolerated(triage, cause) for kind in cause.kinds}
     cases = [
-        _of_kind(kind, tally.name_of(kind.system), grades.total())
+        _of_kind(kind, tally.name_of(kind.system), grades["valid"])
         for kind, grades in sorted(tally.kinds.items())
         if kind not in with_cause
     ]
@@ -31,6 +31,9 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False) -> str:
     if interrupted:
         cases.append(case := Element("testcase", classname=plain(name), name="all tests have run"))
         SubElement(case, "failure", message=f"interrupted after {tally.count:,} of the tests")
+    if triage.objection and all(case.find("failure") is None for case in cases):
+        cases.append(case := Element("testcase", classname=plain(name), name="enough was tested"))
+        SubElement(case, "failure", message=triage.objection)
     outcomes = Counter(outcome.tag for case in cases for outcome in case)
     size = {"tests": str(len(cases)), "failures": str(outcomes["failure"]), "time": f"{tally.ended:.3f}"}
     suites = Element("testsuites", {"name": plain(name), **size})
@@ -51,12 +54,11 @@ def _of_causes(triage: Triage) -> Iterator[Element]:
     """A case for each cause. Equal names get numbers, because CI servers show only one case of a name."""
     taken: Counter[tuple[str, str]] = Counter()
 
-    def case(cause: Cause | Remembered, status: Status, message: str, lines: Iterable[str]) -> Element:
+    def case(cause: Cause | Remembered, tag: str, message: str, lines: Iterable[str]) -> Element:
         name = plain(f"{cause.name}, bug {cause.bug}" if cause.bug else cause.name)
         taken[cause.system_name, name] += 1
         number = taken[cause.system_name, name]
         made = Element("testcase", classname=plain(cause.system_name), name=name + f" ({number})" * (number > 1))
-        tag = TAGS.get(status, "failure")
         outcome = SubElement(made, tag, {} if tag == "system-out" else {"message": message})
         outcome.text = "\n".join(map(printable, filter(None, lines)))
         return made
@@ -66,10 +68,12 @@ def _of_causes(triage: Triage) -> Iterator[Element]:
         message = f"{f'{cause.count} × ' if cause.count else ''}{shown.row.grade}: {plain(shown.sentence)}"
         title = ", ".join(filter(None, (counted_name(cause), mark(triage, cause))))
         tests = cause.options and f"with {cause.options}"
-        yield case(cause, triage.status(cause), message, (title, tests, repeated(cause), *_example(cause)))
+        tag = "skipped" if is_tolerated(triage, cause) else TAGS.get(triage.status(cause), "failure")
+        yield case(cause, tag, message, (title, tests, repeated(cause), *_example(cause)))
     for each in triage.absent:
         message = f"{each.status}: {plain(each.cause.examples[0].sentence)}"
-        yield case(each.cause, each.status, message, (f"{each.status}: {each.cause.full_name}", *absence(each)))
+        tag = TAGS.get(each.status, "failure")
+        yield case(each.cause, tag, message, (f"{each.status}: {each.cause.full_name}", *absence(each)))
 
 
 def _example(cause: Cause) -> Iterator[str]:

@@ -8,7 +8,7 @@ from splitbrain.reports.assertions import shares_sentence
 from splitbrain.reports.words import plain, printable
 
 from .triage import Triage
-from .words import absence, counted_name, faults, mark, repeated, table, tested_sentence
+from .words import TOLERATED, absence, counted_name, faults, is_tolerated, mark, repeated, table, tested_sentence
 
 LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|[\w./-]*:[\w+-]+:)+"
 """Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
@@ -20,7 +20,7 @@ def markdown(name: str, triage: Triage) -> str:
     tally = triage.tally
     head, *rows = table(tally)
     alignment = ["---"] * len(tally.headings) + ["---:"] * len(tally.columns)
-    heading = "; ".join(filter(None, (triage.headline or tally.outcome, triage.shortfall)))
+    heading = "; ".join(filter(None, (triage.headline or tally.outcome, _escaped(triage.caveat))))
     outcome = [f"{tally.outcome}.", ""] if triage.headline else []
     lines = [f"## {_cell(name)}: {heading}", "", *outcome, _row(head), _row(alignment)]
     lines += [_row(row) for row in rows]
@@ -36,6 +36,7 @@ def markdown(name: str, triage: Triage) -> str:
         tests = f" (with {_cell(cause.options)})" if cause.options else ""
         title = ", ".join(filter(None, (f"**{_cell(counted_name(cause))}**{tests}", mark(triage, cause))))
         lines += ["", title, "", _cell(shown.sentence)]
+        lines += ["", TOLERATED] if is_tolerated(triage, cause) else []
         lines += ["", f"{repeated(cause)}."] if cause.repeats else []
         lines += ["", _escaped(": ".join(fact))] if (fact := faults(cause)) else []
         lines += ["", f"    {printable(shown.first_command)}"]

@@ -139,6 +139,7 @@ class Summary(msgspec.Struct, frozen=True, kw_only=True):
     started: float
     outcome: str
     shortfall: str = ""
+    objection: str = ""
 
 
 class Memory(msgspec.Struct, frozen=True, kw_only=True):
@@ -191,11 +192,11 @@ def as_text(memory: Memory) -> str:
 
 
 def headline(counts: Counter[Status]) -> str:
-    """The causes in a few words, such as `1 new cause, 1 known`; "" if there are none."""
+    """The causes in a few words, such as `1 new cause, 1 known`; "" if there are none but runs without a verdict."""
     parts: list[str] = []
-    for status in filter(counts.get, STATUSES):
+    for status in (each for each in STATUSES if counts[each] and each != "no verdict"):
         noun = "" if parts else "cause" if counts[status] == 1 else "causes"
-        state = {"not seen": "open but not seen", "no verdict": "without a verdict"}.get(status, status)
+        state = "open but not seen" if status == "not seen" else status
         words = (state, noun) if status in ("new", "known") else (noun, state)
         parts.append(" ".join(filter(None, (f"{counts[status]:,}", *words))))
     return ", ".join(parts)

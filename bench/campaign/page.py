@@ -21,8 +21,21 @@ from .memory import tone_of
 from .plan import Plan
 from .row import Row
 from .store import read_rows
+from .tally import Tally
 from .triage import Absent, Triage
-from .words import absence, counted, faults, length, mark, needs, repeated, table, tested_sentence
+from .words import (
+    TOLERATED,
+    absence,
+    counted,
+    faults,
+    is_tolerated,
+    length,
+    mark,
+    needs,
+    repeated,
+    table,
+    tested_sentence,
+)
 
 PAGE: Final = "index.html"
 MOST: Final = 500
@@ -52,7 +65,7 @@ def overview(
     return view.Overview(
         name=directory.name,
         extent=f"{tally.count:,}{planned} tests in {spent}",
-        title="; ".join(filter(None, (triage.headline or _without_causes(tally.count), triage.shortfall))),
+        title="; ".join(filter(None, (triage.headline or _without_causes(tally), triage.caveat))),
         outcome=tally.outcome,
         grades=counted(tally),
         systems=systems,
@@ -76,8 +89,8 @@ def redirect_to(directory: Path) -> str:
     )
 
 
-def _without_causes(tests: int) -> str:
-    return "All tests passed" if tests else "No test has ended"
+def _without_causes(tally: Tally) -> str:
+    return "No test failed" if tally.groups else "All tests passed" if tally.count else "No test has ended"
 
 
 def _variant(plan: Plan, options: str, grades: Counter[str], cards: Sequence[tuple[Cause, view.Cause]]) -> view.Variant:
@@ -146,6 +159,8 @@ def _facts(plan: Plan, triage: Triage, cause: Cause, unfinished: str) -> Iterato
     chosen = "; ".join(sorted({kind.faults for kind in cause.kinds}))
     often = f"{cause.count:,} of {number_of(runs, 'run')} with the workload {workloads} and faults {chosen}"
     yield "How often", "; ".join(filter(None, (often, repeated(cause))))
+    if is_tolerated(triage, cause):
+        yield "Effect", TOLERATED
     if earlier := triage.earlier.get(cause.symptom):
         count, runs = earlier.frequency
         yield "Before", f"{count:,} of {number_of(runs, 'run')}, last in the campaign {earlier.last_seen}"

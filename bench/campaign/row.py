@@ -26,6 +26,8 @@ INTERRUPTED: Final = "interrupted"
 """What may become of a test beside the grades of a run: the system does not start; the process in which it ran ended;
 it took longer, or more memory, than a test may; an error of Splitbrain's own; Ctrl-C came before there
 was a run to grade."""
+INCONCLUSIVE: Final = ("unknown", "vacuous", "inert")
+"""The grades of runs that have ended as planned, but prove nothing."""
 
 Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
 """For each file, the pairs of lines of which the second one ran right after the first, as coverage.py has them."""

@@ -20,7 +20,7 @@ from splitbrain.reports.words import counted, variant
 
 from ..exits import INVALID
 from .former_causes import former_cause
-from .row import Arcs, Row
+from .row import INCONCLUSIVE, Arcs, Row
 
 GRADES: Final = ("valid", "invalid", "unknown", "inert", "vacuous", "crashed")
 """The columns that every table has. Others come with the first test that needs them."""
@@ -115,6 +115,10 @@ class Group:
     def failed(self) -> bool:
         """Whether the system was wrong, rather than that nobody knows."""
         return self.examples[0].exit_code == INVALID
+
+    @property
+    def is_inconclusive(self) -> bool:
+        return self.examples[0].grade in INCONCLUSIVE
 
     @property
     def rank(self) -> tuple[bool, bool, bool, int, str, str]:
@@ -231,8 +235,7 @@ class Tally:
         """The runs in a few words, such as `680 passed, 2 failed, 4 known, 1 repeat failed`."""
         counts = Counter({"passed": self.grades["valid"], "failed": 0})
         for group in self.groups.values():
-            grade = group.examples[0].grade
-            other = "inconclusive" if grade in ("unknown", "vacuous", "inert") else grade
+            other = "inconclusive" if group.is_inconclusive else group.examples[0].grade
             counts["known" if group.known else "failed" if group.failed else other] += group.count
         tests = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no test finished"
         return ", ".join(

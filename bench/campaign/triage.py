@@ -5,8 +5,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 
+from ..exits import INVALID, NOT_A_PASS, VALID, worst
 from .causes import Cause, causes_of
 from .examples import place_of
+from .inconclusive import objection_to
 from .memory import NIGHTS, STATUSES, Memory, Remembered, Status, Summary, headline, in_order
 from .night import Night
 from .remembering import Remembering
@@ -30,8 +32,8 @@ class Absent:
 class Triage:
     """The `causes` that were seen, and the `absent` ones. `shortfall` says which part of the tests ran, if not all did.
 
-    For a campaign, `earlier` has the causes that were remembered, by their first symptom today, and `memory` is what
-    the next campaign gets.
+    For a campaign, `earlier` has the causes that were remembered, by their first symptom today, `memory` is what
+    the next campaign gets, and `objection` says why it has tested too little to pass.
     """
 
     tally: Tally
@@ -40,6 +42,19 @@ class Triage:
     shortfall: str = ""
     earlier: Mapping[Symptom, Remembered] = field(default_factory=dict)
     memory: Memory = field(default_factory=Memory)
+    objection: str = ""
+
+    @property
+    def exit_code(self) -> int:
+        """That of a campaign that was not interrupted. Inconclusive runs count only by the `objection`."""
+        groups = (group for group in self.tally.groups.values() if not (group.known or group.is_inconclusive))
+        codes = [group.examples[0].exit_code for group in groups]
+        return worst([*codes, INVALID if self.memory.is_failing else NOT_A_PASS if self.objection else VALID])
+
+    @property
+    def caveat(self) -> str:
+        """The shortfall and the objection, for the end of a heading."""
+        return "; ".join(filter(None, (self.shortfall, self.objection)))
 
     @property
     def previous(self) -> str:
@@ -66,7 +81,10 @@ def triage_of(night: Night, *, interrupted: bool = False) -> Triage:
     remembering = Remembering(night, causes)
     others = sorted(remembering.absent(), key=lambda each: STATUSES.index(each[1].status))
     shortfall = shortfall_of(tally.count, night.plan.size, interrupted=interrupted)
-    summary = Summary(directory=name, started=night.started, outcome=tally.outcome, shortfall=shortfall)
+    objection = "" if interrupted else objection_to(tally)
+    summary = Summary(
+        directory=name, started=night.started, outcome=tally.outcome, shortfall=shortfall, objection=objection
+    )
     memory = Memory(
         name=night.about.name,
         next_seed=night.next_seed,
@@ -75,7 +93,7 @@ def triage_of(night: Night, *, interrupted: bool = False) -> Triage:
     )
     absent = [Absent(cause, watch.repeats) for watch, cause in others if name in cause.marks]
     earlier = {cause.symptom: watches[0].cause for cause in causes if (watches := remembering.earlier(cause))}
-    return Triage(tally, causes, absent, shortfall, earlier, memory)
+    return Triage(tally, causes, absent, shortfall, earlier, memory, objection)
 
 
 def shortfall_of(done: int, planned: int | None, *, interrupted: bool) -> str:

@@ -20,6 +20,7 @@ from .triage import Absent, Triage
 
 MOST: Final = 20
 """How many causes the terminal shows; the page has them all."""
+TOLERATED: Final = "So few inconclusive runs do not fail the campaign."
 
 
 def counted(tally: Tally) -> str:
@@ -113,26 +114,23 @@ def digest(triage: Triage) -> Iterator[Line]:
 
 def last_line(tally: Tally, seconds: float) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
-    return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}", _tone(tally), verdict=True)
+    tone: Tone = "bad" if tally.failures else "good" if tally.count and not any(tally.codes) else "unsure"
+    return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}", tone, verdict=True)
 
 
 def verdict_line(triage: Triage, spent: str) -> Line:
     """The outcome of a campaign, such as `1 new cause, 1 known: 680 passed, 2 failed, 4 known in 20 s`."""
     text = ": ".join(filter(None, (triage.headline, f"{triage.tally.outcome} in {spent}")))
-    tone = "bad" if triage.memory.is_failing else _tone(triage.tally)
-    if triage.shortfall:
-        return Line(f"{text}; {triage.shortfall}", "bad" if tone == "bad" else "unsure", verdict=True)
-    return Line(text, tone, verdict=True)
-
-
-def _tone(tally: Tally) -> Tone:
-    return "bad" if tally.failures else "good" if tally.count and not any(tally.codes) else "unsure"
+    is_doubtful = triage.exit_code or triage.shortfall
+    tone: Tone = "bad" if triage.exit_code == INVALID else "unsure" if is_doubtful else "good"
+    return Line("; ".join(filter(None, (text, triage.caveat))), tone, verdict=True)
 
 
 def _causes(triage: Triage) -> Iterator[Line]:
     for cause in triage.causes[:MOST]:
         yield Line("")
         yield from _cause(cause, mark(triage, cause))
+        yield from (Line(f"  {TOLERATED}", "dim"),) if is_tolerated(triage, cause) else ()
     if len(triage.causes) > MOST:
         yield Line("")
         yield Line(f"… and {len(triage.causes) - MOST:,} more causes in the report", "dim")
@@ -193,6 +191,11 @@ def mark(triage: Triage, cause: Cause) -> str:
     if cause.known or (triage.previous and cause.failed):
         return triage.status(cause)
     return "" if not triage.previous else "new" if cause.new else "still there"
+
+
+def is_tolerated(triage: Triage, cause: Cause) -> bool:
+    """Whether these are inconclusive runs, of which the campaign has few enough."""
+    return cause.is_inconclusive and not (cause.known or triage.caveat)
 
 
 def counted_name(cause: Cause) -> str:

@@ -35,7 +35,7 @@ from ..campaign.tally import Tally
 from ..campaign.triage import Triage, triage_of
 from ..definition import catalogue
 from ..directories.directory import explained, link_latest
-from ..exits import BAD_INPUT, INVALID, NOT_A_PASS, worst
+from ..exits import BAD_INPUT, NOT_A_PASS, worst
 from ..worlds.abilities import require_platform
 from ..worlds.choice import kind_of_test
 from . import completion
@@ -188,8 +188,7 @@ def command(
         markdown is None or written(markdown, lambda: markdown_of(name, triage)),
         not sitting.problem,
     ]
-    codes = [*tally.codes, *([] if all(asked_for) else [BAD_INPUT])]
-    codes += [INVALID] if triage.memory.is_failing else []
+    codes = [triage.exit_code, *([] if all(asked_for) else [BAD_INPUT])]
     for text in _near_misses(wanted.known, triage):
         _note(text)
     if sitting.problem:

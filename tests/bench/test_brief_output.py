@@ -143,7 +143,7 @@ def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     printed(0, "run", "ping_pong", "--seed", 1)
     lines = printed(1, "campaign", *STALE, "--seed", 3, "--seeds", 2, "--processes", 1)
     assert "1 × raft: stale read" in lines
-    assert lines[-1].startswith("1 passed, 1 failed in ")
+    assert lines[-1].startswith("1 new cause: 1 passed, 1 failed in ")
     assert printed(1, "explain", "-q")[0].endswith("seed 4)")
     assert len(printed(0, "campaign", "ping_pong", "--seeds", 2, "--processes", 1, "--faults", "none")) <= 6
     too_short = ("raft", "--seeds", 1, "--processes", 1, "--faults", "none", "--time", "1ms")

@@ -335,3 +335,36 @@ def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.Ca
     fixed.write_text((released / "contention.toml").read_text().replace("bug =", "# bug ="))
     (absent,) = after_release(fixed, "--seeds", "5")["not_seen"]
     assert (absent["count_before"], absent["runs_before"], absent["looked"], absent["gone"]) == (3, 4, 10 + 32, True)
+
+
+@pytest.mark.parametrize(
+    ("scripts", "known", "objection"),
+    [
+        (["?...."], "", ""),
+        (["??........"], "", ""),
+        (["?..", "..."], "", ""),
+        (["???.."], "inert*", ""),
+        (["?..."], "", "too many runs are inconclusive (1 of 4)"),
+        (["???.......", ".........."], "", "too many runs are inconclusive (3 of 10 runs of raft)"),
+        (["?", ".", ".", ".", "."], "", "nothing was tested in 1 run of raft"),
+        (["???"], "inert*", "nothing was tested in 3 runs of raft"),
+        (["!!!"], "not started*", "nothing was tested in 3 runs of raft"),
+    ],
+)
+def test_few_inconclusive_runs_pass_and_many_do_not(
+    night: Nights, scripts: list[str], known: str, objection: str
+) -> None:
+    letters = dict(zip(("raft", "paxos", "sharded", "primary_backup", "ping_pong"), scripts, strict=False))
+    Path("n.toml").write_text(f"system = {json.dumps([*letters])}\nknown = {json.dumps([known] * bool(known))}\n")
+    options = "n.toml --junit j.xml --markdown m.md"
+    code, _ = night(lambda test: letters[test.system][test.seed], len(scripts[0]), options)
+    assert code == (2 if objection else 0)
+    assert ElementTree.parse("j.xml").getroot().get("failures") == str(int(bool(objection)))
+    for text in (Path("m.md").read_text(), Path("runs/n/index.html").read_text()):
+        assert objection in text
+        assert ("do not fail the campaign" in text) == (not objection and not known)
+
+
+def test_one_run_that_does_not_start_fails_a_campaign_and_so_does_no_run_at_all(night: Nights) -> None:
+    assert night(only(0, "!"), 20)[0] == 254
+    assert main.run(["campaign", "raft", "--for", "1us"]) == 2

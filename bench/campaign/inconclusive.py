@@ -1,0 +1,38 @@
+"""Decides whether a campaign has tested enough, although some of its runs prove nothing."""
+
+from collections import Counter
+from typing import Final
+
+from splitbrain.reports.words import counted, plain
+
+from .tally import Kind, Tally
+
+ONE_IN: Final = 5
+"""One in so many runs may be inconclusive."""
+
+
+def objection_to(tally: Tally) -> str:
+    """The reason why the campaign has tested too little to pass; "" if there is none.
+
+    Each kind of test is judged by itself too, so that the others cannot hide it. Runs that are listed as known do not
+    count, but each kind needs a run with a verdict.
+    """
+    if not tally.count:
+        return "nothing was tested"
+    groups = (group for group in tally.groups.values() if group.is_inconclusive and not group.known)
+    unexcused = sum((group.kinds for group in groups), Counter[Kind]())
+    for kind, grades in sorted(tally.kinds.items()):
+        runs = f"{counted(grades.total(), 'run')} of {_name(tally, kind)}"
+        if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
+            return f"nothing was tested in {runs}"
+        if unexcused[kind] > max(1, grades.total() / ONE_IN):
+            return f"too many runs are inconclusive ({unexcused[kind]:,} of {runs})"
+    if unexcused.total() > tally.count / ONE_IN:
+        return f"too many runs are inconclusive ({unexcused.total():,} of {tally.count:,})"
+    return ""
+
+
+def _name(tally: Tally, kind: Kind) -> str:
+    """The system, and the rest of the kind if the system has several."""
+    has_others = sum(each.system == kind.system for each in tally.kinds) > 1
+    return plain(", ".join(filter(None, (tally.name_of(kind.system), *(kind[1:] if has_others else ())))))
