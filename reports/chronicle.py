@@ -72,7 +72,9 @@ def _window(items: Sequence[T], middle: int, most: int) -> Sequence[T]:
 def _faults(run: JudgedRun) -> Iterator[Entry]:
     for span in active(spans(run.history.nemesis), 0, run.record.ended_at):
         targets = span.detail or " ".join(span.targets)
-        yield Entry(span.start, "fault", "", fault_sentence(span.family, targets))
+        is_power = span.family == "power"  # The fault begins when the disk stalls, and the server still answers then.
+        stall = f"The disk stalls before a power failure: {plain(' '.join(span.targets))}"
+        yield Entry(span.start, "fault", "", stall if is_power else fault_sentence(span.family, targets))
         if span.stop is not None:
             yield Entry(span.stop, "fault", "", f"The fault ends: {plain(span.family)} {plain(targets)}")
 

@@ -25,7 +25,6 @@ _DONE: Final = {
     "disk.torn": "killed, and an unsynced write may be torn",
     "corruption": "killed",
     "members": "removed from the cluster",
-    "power": "about to lose power",  # The fault begins when the disk stalls, and the server still answers then.
 }
 """For each family of faults, the words for a server that it hits."""
 
@@ -99,23 +98,23 @@ def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
 
 
 def fault_sentence(family: str, targets: str) -> str:
-    """The start of a fault as a sentence, such as `The network splits: s1 | s2 s3`."""
+    """A fault as a sentence, such as `The network splits: s1 | s2 s3`."""
     if targets.startswith(NO_TARGET):
         return f"The fault {plain(family)} finds {NO_TARGET}"
     if lost := LOST_CHANGES.search(targets):
         killed = fault_sentence(family, targets[: lost.start()])
-        loses = "will lose" if family == "power" else "loses"
         if " " in targets[: lost.start()].partition(f" {BETWEEN_WRITES}")[0]:
-            return f"{killed}, and their disks {loses.removesuffix('s')} unsynced changes of {plain(lost[1], 240)}"
-        return f"{killed}, and the disk {loses} unsynced changes of {plain(lost[1], 240)}"
+            return f"{killed}, and their disks lose unsynced changes of {plain(lost[1], 240)}"
+        return f"{killed}, and the disk loses unsynced changes of {plain(lost[1], 240)}"
     if damage := DAMAGE.search(targets):
         return f"{fault_sentence(family, targets[: damage.start()])}, and a file is damaged: {plain(damage[1], 240)}"
-    if family in _DONE and re.fullmatch(r"\w[\w ./-]*", targets):
-        *most, last = targets.split()
-        return f"{', '.join(most)} and {last} are {_DONE[family]}" if most else f"{last} is {_DONE[family]}"
-    server, between, writes = targets.partition(f" {BETWEEN_WRITES}")
-    if family in _DONE and between:
-        return f"{plain(server)} is {_DONE[family]}{between}{plain(writes)}"
+    servers, between, writes = targets.partition(f" {BETWEEN_WRITES}")
+    if (family in _DONE or family == "power") and re.fullmatch(r"\w[\w ./-]*", servers):
+        *most, last = servers.split()
+        one, many = (
+            ("loses power", "lose power") if family == "power" else (f"is {_DONE[family]}", f"are {_DONE[family]}")
+        )
+        return (f"{', '.join(most)} and {last} {many}" if most else f"{last} {one}") + between + plain(writes)
     if family == "admin":
         targets = re.sub(r": (ok|fail|info)$", "", targets)  # The outcome comes later.
     begins = _BEGINS.get(family, f"The fault {plain(family)} begins")

@@ -76,6 +76,12 @@ class SiteCoverage:
             yield f"… and {counted(len(ordered) - LISTED, 'more file')}: see `sites` in the output of --json"
 
 
+def faults_at_place(effects: Iterable[Effect], blamed: int) -> tuple[list[Effect], bool]:
+    """The last `blamed` faults at points, and whether the run fails without others at points."""
+    at_points = [effect for effect in effects if effect.place is not None]
+    return at_points[-blamed:] if blamed else [], len(at_points) <= blamed
+
+
 def place_sentence(effects: Iterable[Effect]) -> str:
     """Where these faults began: n2 was killed after it created `log.7`, and before it wrote to `log.7`."""
     parts = []

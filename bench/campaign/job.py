@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import replace as changed
 from math import inf
 from pathlib import Path
@@ -21,11 +20,12 @@ from splitbrain.support.tracebacks import line_of
 from ..aiming.run_sites import sites_of
 from ..definition.test import Test, run_id
 from ..driving.replay_command import command, replay_command
-from ..run import Progress, RunResult, keep, run
+from ..run import Progress, Recording, RunResult, keep, run
 from ..worlds.choice import kind_of_test
 from .row import ERROR, NOT_STARTED, Arcs, Row
 
 OUT_OF_TIME: Final = "the time of the campaign ran out"
+NOT_PLACED: Final = "the search for the place of this failure was interrupted; to find the place, search again"
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):
@@ -94,7 +94,9 @@ def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable
     )
 
 
-def _run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[RunResult, RunSites | None]:
+def _run(
+    job: Job, progress: Callable[[Progress], None] | None, recording: Recording | None = None
+) -> tuple[RunResult, RunSites | None]:
     result = run(
         job.test,
         job.directory,
@@ -103,6 +105,7 @@ def _run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[RunResu
         job.pcap,
         keep_valid=job.keep_valid,
         keep_data=job.keep_data,
+        recording=recording,
     )
     return result, sites_of(result)
 
@@ -116,10 +119,13 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
         return run(test, None, progress, Budget(*job.budget))
 
     first = with_fitting_values(job.test, repeat)
-    found = Blamed(first)
+    found, was_interrupted = Blamed(first), False
     if first.found_by and cause(first) not in job.unplaced:
-        with suppress(KeyboardInterrupt):  # The verdict holds.
+        try:
             found = blame(first, repeat)
+        except KeyboardInterrupt:  # The verdict holds.
+            record = replace(first.record, warnings=(NOT_PLACED, *first.record.warnings))
+            found, was_interrupted = Blamed(changed(first, record=record)), True
     result = found.result
     if job.directory is not None and result.grade != "valid":
         result = _kept(job, result, Path(job.directory).with_name(run_id(result.test)), progress)
@@ -129,7 +135,7 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
         sites,
         blamed=aim.blamed,
         needs_earlier_faults=bool(aim.blamed) and not aim.only,
-        unplaced=cause(result) if result.found_by and not aim.only else "",
+        unplaced=cause(result) if result.found_by and not (aim.only or was_interrupted) else "",
         minds_idle=sites.minds_idle or found.minds_idle,
         minds_large_values=first.test.options != job.test.options,
     )
@@ -138,7 +144,8 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
 def _kept(job: Job, result: RunResult, wanted: Path, progress: Callable[[Progress], None] | None) -> RunResult:
     """Repeat the run in a directory. Of an interrupted run, the history so far is kept."""
     if result.grade != "interrupted":
-        return _run(replace(job, test=result.test, directory=str(wanted)), progress)[0]
+        recording = Recording(result.test.plan, replay_command(wanted), warnings=result.record.warnings)
+        return _run(replace(job, test=result.test, directory=str(wanted)), progress, recording)[0]
     return keep(changed(result, record=replace(result.record, command=replay_command(wanted))), wanted)
 
 

@@ -9,7 +9,7 @@ from splitbrain.checkers.stats import ERRORS, commonest_errors
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.record import Crash, RunRecord
 from splitbrain.reports.server_record import ServerRecord
-from splitbrain.reports.sites import place_sentence
+from splitbrain.reports.sites import faults_at_place, place_sentence
 from splitbrain.systems.system import Deployment, System
 
 from ..definition.test import Test
@@ -77,11 +77,11 @@ def record_of(
 
 def with_place(record: RunRecord, blamed: int) -> RunRecord:
     """The record of a failure with its place. Repeats have shown that it needs the last `blamed` faults at points."""
-    at_points = [effect for effect in record.effects if effect.place is not None]
-    if record.grade not in ("invalid", "crashed") or not (blamed and at_points):
+    faults, suffice = faults_at_place(record.effects, blamed)
+    if record.grade not in ("invalid", "crashed") or not faults:
         return record
-    doubt = ". That alone does not repeat the failure, so the place may be chance" if at_points[:-blamed] else ""
-    return replace(record, place=place_sentence(at_points[-blamed:]) + doubt)
+    doubt = "" if suffice else ". That alone does not repeat the failure, so the place may be chance"
+    return replace(record, place=place_sentence(faults) + doubt)
 
 
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:

@@ -6,12 +6,12 @@ from msgspec.structs import replace
 
 from splitbrain.reports.record import Finding
 from splitbrain.reports.story.causes import of_fault
-from splitbrain.reports.story.story import MOST, Mark, Sentence, Story
+from splitbrain.reports.story.story import MOST, UNTRIED, Mark, Sentence, Story
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.words import clipped, keyed_request
 
 from ..judging.played import Played
-from .inquiry import UNTRIED, all_needed
+from .inquiry import all_needed
 
 EVENTS, OPERATIONS, FAULTS = 3, 2, 2
 """Maximum number of sentences of each kind."""

@@ -10,13 +10,13 @@ from splitbrain.reports.named_values import named_by, words_of
 from splitbrain.reports.record import Finding
 from splitbrain.reports.server_record import LogLine
 from splitbrain.reports.story.causes import of_fault
-from splitbrain.reports.story.story import Mark, Sentence, Story
+from splitbrain.reports.story.story import UNTRIED, Mark, Sentence, Story
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.words import answer, clipped, duration, keyed_request
 
 from ..judging.played import Played
 from .assertions import note
-from .inquiry import UNTRIED, all_needed
+from .inquiry import all_needed
 
 LINES, FAULTS, LAST_LINES = 3, 4, 3
 """Maximum number of sentences of each kind."""

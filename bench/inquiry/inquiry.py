@@ -25,7 +25,7 @@ from splitbrain.reports.story.repeated_changes import lost_answer, repeats
 from splitbrain.reports.story.sketch import sketch
 from splitbrain.reports.story.stall import before_the_return, last_round, memories, waiting
 from splitbrain.reports.story.steps import LastState, Step
-from splitbrain.reports.story.story import NO_FAULT, Sentence, Story, shortened
+from splitbrain.reports.story.story import NO_FAULT, UNTRIED, Sentence, Story, shortened
 from splitbrain.reports.story.suspects import named_operations, proven
 from splitbrain.reports.story.trace import Trace
 from splitbrain.reports.story.walk import back_from
@@ -60,7 +60,6 @@ AFTER: Final = 300 * MILLISECOND
 """Time for which events are still of interest after a violation."""
 
 NO_TIME: Final = "There was no time left to find out how it came about."
-UNTRIED: Final = "It is not known whether the failure needs each of the faults in these steps."
 
 
 class OutOfTimeError(Exception):

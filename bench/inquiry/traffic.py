@@ -10,7 +10,7 @@ from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.chronicle import chronicle, evidence_of, focus_of
 from splitbrain.reports.clients import client_names
-from splitbrain.reports.faults import active, spans
+from splitbrain.reports.faults import active, fault_sentence, spans
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.server_record import Entry, ServerRecord
@@ -38,9 +38,8 @@ def with_traffic(record: RunRecord, verdicts: Sequence[Verdict], played: Played)
     trace, time, clock = played.world.trace, focus_of(run), TimeFormat(run.record.started_at, 4)
     traffic = Traffic(trace.transfers, trace.undelivered, trace.file_calls)
     faults = active(spans(run.history.nemesis), 0, run.record.ended_at)
-    delays: dict[int | None, int] = {each.unit: each.delay for each in played.faults if each.family == "power"}
-    kills = {each: each.start + delays.get(each.unit, 0) for each in faults if each.family in KILLING}
-    kills = {each: min(due, each.stop or due) for each, due in kills.items()}  # The heal may come before the delay.
+    failed_at: dict[int | None, int] = {effect.unit: at for effect, at in played.power_failures}
+    kills = {each: failed_at.get(each.unit, each.start) for each in faults if each.family in KILLING}
     killed = {name: [at for each, at in kills.items() if name in each.targets] for name in servers.names}
     follower, names = Follower(traffic, killed, time, clock), client_names(run.history.operations, run.history.labels)
     followed = [found for each in _writes(run) if (found := follower.follow(each, names[each.process]))]
@@ -51,9 +50,7 @@ def with_traffic(record: RunRecord, verdicts: Sequence[Verdict], played: Played)
         [each for _, sightings in followed for each in sightings],
     )
     power_failures = [
-        Entry(at, "fault", "", f"The power fails: {' '.join(each.targets)}")
-        for each, at in kills.items()
-        if each.family == "power"
+        Entry(at, "fault", "", fault_sentence("power", each.detail)) for each, at in played.power_failures
     ]
     servers = replace(servers, excerpt=(*power_failures, *excerpt(traffic, servers.names, interest, clock)))
     entries = chronicle(replace_data(run, servers=servers), operations=6, lines=12, traffic=50)

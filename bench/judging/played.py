@@ -55,3 +55,12 @@ class Played:
         by_unit = {effect.unit: effect for effect in self.world.effects}
         by_unit |= {unit: replace(by_unit[unit], count=count) for unit, count in self.summary.awaited.items()}
         return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)
+
+    @property
+    def power_failures(self) -> list[tuple[Effect, int]]:
+        """Each fault `power` that began, and the time at which the power failed. The heal may cut its stall short."""
+        pairs = (
+            (each, fault) for each, fault in zip(self.effects, self.faults, strict=True) if fault.family == "power"
+        )
+        due = ((each, each.started + fault.disk_stall) for each, fault in pairs if each.started is not None)
+        return [(each, min(time, each.stopped or time)) for each, time in due if each.targets]

@@ -67,14 +67,14 @@ def suspects(faults: Sequence[Span], scene: Scene) -> list[Span]:
 
 def fault_steps(fault: Span, faults: Sequence[Span], servers: ServerRecord | None, until: int) -> Iterator[Sentence]:
     """The start of a fault, and its end if that came by the time `until`. `faults` are all those of the run."""
-    units = (fault.unit,) if fault.unit is not None and _harms_files(fault.detail) else ()
+    units = () if fault.unit is None else (fault.unit,)
     start = of_fault(fault.start, fault.family, fault.detail or " ".join(fault.targets), units)
     hit = fault.targets if fault.family in STOPS else ()
     leaders = {name: role for name in hit if (role := leading_role(servers, name, fault.start))}
     text = start.text
     for name, role in leaders.items():
         text = re.sub(rf"(?<![\w/]){re.escape(name)}(?![\w/])", rf"\g<0> ({role})", text, count=1)
-    yield replace(start, text=text, aside=not units)
+    yield replace(start, text=text, aside=not _harms_files(fault.detail))
     if fault.stop is not None and fault.stop <= until:
         text, label = _end(fault, faults, leaders)
         mark = replace(start.marks[0], time=fault.stop, label=label, text=text)

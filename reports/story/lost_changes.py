@@ -36,9 +36,9 @@ def with_lost_changes(story: Story, effects: Sequence[Effect], crashes: Sequence
 
 
 def _with_crash(story: Story, effects: Sequence[Effect], crash: Crash) -> Story:
-    """The story with the last loss of a server before it ended by itself."""
-    own = (each for each in effects if crash.node in each.targets and _matters(each, 0))
-    losses = [each for each in _told(own) if each.time <= crash.time][-1:]
+    """The story with the last loss of a server before it ended by itself, or else with its last aimed fault."""
+    own = [each for each in effects if crash.node in each.targets and (each.started or 0) <= crash.time]
+    losses = _told([each for each in own if _matters(each, 0)] or [each for each in own if each.place])[-1:]
     if not losses:
         return story
     others = [each for each in story.sentences if not _is_replaced(each, losses)]

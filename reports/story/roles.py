@@ -23,6 +23,9 @@ def role_during(servers: ServerRecord, server: str, first: int, last: int) -> st
     if span is None:
         return ""
     may_have_changed = span.end < last + ROLE_LAG
+    later = _span(servers, server, last + ROLE_LAG, last + ROLE_LAG)
+    if may_have_changed and later is not None and later.role in PRIMARY_ROLES and later.role != span.role:
+        return ""  # It was probably elected already.
     return f" ({'last seen as ' * may_have_changed}{plain(span.role, 40)})"
 
 

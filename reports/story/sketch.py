@@ -22,7 +22,7 @@ from .contacts import Contacts
 from .event_sentences import LATE, acknowledges, asks, with_name
 from .fault_steps import ENDS, Scene, fault_steps, suspects, with_details
 from .roles import failovers, new_leaders, role_during
-from .story import MOST, Mark, Sentence, Story
+from .story import MOST, UNTRIED, Mark, Sentence, Story
 from .suspects import named_operations
 
 SYSTEM: Final = "system"
@@ -75,7 +75,7 @@ def sketch(
     left_out = len(set(active(faults, first, last)).difference(in_story))
     notes = (
         f"The evidence has {len(recorded):,} operations; {len(shown)} are shown." * (len(recorded) > len(shown)),
-        "It is not known whether the failure needs the faults shown." * bool(in_story),
+        UNTRIED * bool(in_story),
         f"The steps leave out {counted(left_out, 'other fault')} of that time." * bool(left_out),
     )
     return Story(sentences=_in_order(added, told), note=" ".join(filter(None, notes)))
@@ -108,7 +108,7 @@ def sketch_of_unserved(
     name = plain(server, 40)
     note = f"From then on, {len(failed):,} of {counted(len(received), 'request')} to {name} did not succeed."
     if hits:
-        note += f" The fault shown is the last that hit {name}; it is not known whether the failure needs it."
+        note += f" The fault shown is the last that hit {name}. {UNTRIED}"
     return Story(sentences=_in_order(steps, [request]), note=note)
 
 

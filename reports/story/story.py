@@ -11,6 +11,7 @@ MOST: Final = 10
 """How many sentences there are at most."""
 
 NO_FAULT: Final = "No fault is needed for this failure."
+UNTRIED: Final = "It is not known whether the failure needs each of the faults in these steps."
 
 
 Scalar = bool | int | float | str | None

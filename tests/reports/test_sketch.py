@@ -8,12 +8,14 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.data_types.queues import total_queue
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Outcome
-from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.fault import Effect, Place
 from splitbrain.reports.page import render
 from splitbrain.reports.picture import picture_of
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.story.contacts import Contacts
 from splitbrain.reports.story.sketch import sketch, sketch_of_unserved
+from splitbrain.reports.story.stops import at_power_failures, with_steps_at_place
+from splitbrain.reports.story.story import UNTRIED
 from splitbrain.reports.story.transfer import Transfer
 from splitbrain.reports.violation import violation_of
 
@@ -46,15 +48,19 @@ def test_a_second_fault_of_the_same_server_is_told_as_such() -> None:
     assert [each.text for each in story.sentences[1:4]] == ["s1 is killed", "s1 starts again", "s1 is killed again"]
 
 
-def test_a_role_that_may_have_changed_unnoticed_is_not_stated_as_a_fact() -> None:
+@pytest.mark.parametrize(
+    ("first", "then", "told"),
+    [("leader", "follower", "at n1 (last seen as leader),"), ("follower", "leader", "at n1,")],
+)
+def test_a_role_that_may_have_changed_unnoticed_is_not_stated_as_a_fact(first: str, then: str, told: str) -> None:
     history = build([(0, "write", 7, None, "ok", 0, 1), (0, "read", None, None, "ok", 1000, 1001)])
-    roles = (RoleSpan("n1", "follower", 0, 1200 * MS), RoleSpan("n1", "leader", 1200 * MS, 3000 * MS))
+    roles = (RoleSpan("n1", first, 0, 1200 * MS), RoleSpan("n1", then, 1200 * MS, 3000 * MS))
     servers = ServerRecord(names=("n1",), asked={0: "n1", 1: "n1"}, roles=roles, logs=())
     story = sketch(history, [judge(history, "stale read", [0, 1])], servers)
     assert story is not None
     write, read = story.sentences
-    assert "at n1 (follower)" in write.text
-    assert "at n1 (last seen as follower)" in read.text
+    assert f"at n1 ({first})" in write.text
+    assert told in read.text
 
 
 def test_a_system_that_did_not_recover_is_told_by_the_server_that_refuses_and_its_last_fault() -> None:
@@ -121,6 +127,28 @@ def test_a_leader_that_wakes_up_is_not_elected_and_its_early_answer_is_a_step() 
         "process 2 reads x at n2, which answers 1",
         "n2 answered process 2 sooner than it could have asked a majority",
     ]
+
+
+@pytest.mark.parametrize(("fails_at", "told"), [(2600, [(2600, "n1 loses power")]), (3500, [])])
+def test_a_power_failure_is_told_when_it_happens_and_not_when_the_disk_stalls(fails_at: int, told: list) -> None:
+    history = build(STALE, nemesis=during("power", 2400, 4000, "n1"))
+    story = sketch(history, [judge(history, "lost write", [0, 1, 2])], replace(WAKING, roles=(), unconfirmed=()))
+    assert story is not None
+    _, write, *steps, _ = at_power_failures(story, [(Effect(unit=0, family="power"), fails_at * MS)]).sentences
+    assert (write.operation, [(each.time // MS, each.text) for each in steps]) == (1, told)
+
+
+@pytest.mark.parametrize("points", [1, 2])
+def test_the_fault_at_the_place_is_a_step_and_is_needed_only_if_it_alone_repeats_the_failure(points: int) -> None:
+    history = build(STALE, nemesis=during("partition", 2600, 2700, "n3", unit=2))
+    place = Place(server="n1", site="", operation="", words="before it synced `log`", in_recovery=False)
+    kills = [Effect(unit=n, family="kill", started=n * MS, detail="n1", place=place) for n in range(points)]
+    story = sketch(history, [judge(history, "stale read", [0, 1, 2])], WAKING)
+    assert story is not None
+    story = with_steps_at_place(story, kills, blamed=1)
+    assert story.sentences[0].text == "n1 is killed before it synced `log`"
+    needed = "Repeats have shown that the failure needs the fault at that place."
+    assert story.note == (f"{needed} It is not known whether it needs the other faults." if points == 1 else UNTRIED)
 
 
 def test_each_server_has_a_lane_and_the_wrong_answer_stands_at_its_server() -> None:

@@ -13,7 +13,7 @@ from splitbrain.bench.aiming.aims import aimed, first_aim
 from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.in_process import Here
-from splitbrain.bench.campaign.job import Job, carry_out
+from splitbrain.bench.campaign.job import NOT_PLACED, Job, carry_out
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
 from splitbrain.bench.cli.main import run as command
@@ -27,9 +27,9 @@ def store(flaw, **options):
     return Test(STORE, **{"world": "simulated", "options": {"flaw": flaw}, "clients": 2, "keys": 2, **options})
 
 
-def search(flaw, runs, most):
+def search(flaw, runs, most, **job):
     """The rows of the aimed jobs up to the first failure. The drawn ones between them are left out."""
-    plan = Plan(tests=(Job(test=store(flaw)),), seeds=2 * most)
+    plan = Plan(tests=(Job(test=store(flaw), **job),), seeds=2 * most)
     jobs, rows = AimedJobs(plan.tests, runs), []
 
     def tell(row):
@@ -82,7 +82,10 @@ def test_the_command_names_the_place_and_shrinks_to_that_kill(tmp_path, monkeypa
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2", "--seed", "1"]
     assert command(["run", STORE, *options, "--until-failure", "--seeds", "5", "--no-shrink"]) == 1
     place = "n1 was killed after it removed `log`, and before it renamed `new` to `snapshot`"
-    assert place in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert place in printed
+    assert f". {place.replace('was', 'is')}" in printed
+    assert "the failure needs the fault at that place" in printed
     (tried,) = json.loads(Path("runs/sites.json").read_text())["tried"].values()
     assert "write1 new > remove log" in tried
     assert "remove log > rename new to snapshot" not in tried, "the next search must begin there"
@@ -140,6 +143,16 @@ def test_an_interrupted_aimed_run_is_kept(tmp_path):
     row = carry_out(job, interrupt)
     assert (row.grade, row.command.split()[:2]) == ("interrupted", ["splitbrain", "replay"])
     assert len(load(Path(row.directory) / "history.jsonl")) > 10
+
+
+def test_an_interrupted_placing_is_told_and_is_tried_again(tmp_path, monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("splitbrain.bench.aiming.blame.blame", interrupt)
+    *_, last = search("removes-log-first", tmp_path, 3, directory=str(tmp_path / "run"))
+    assert (last.grade, last.place, last.sites.unplaced) == ("invalid", "", "")
+    assert NOT_PLACED in Path(last.directory, "report.html").read_text().lower()
 
 
 def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):

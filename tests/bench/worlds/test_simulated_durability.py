@@ -105,7 +105,7 @@ def test_answers_that_wait_behind_a_cut_are_lost_with_the_power(family: Any, arr
 def test_the_story_of_a_database_names_the_files_that_lost_changes(tmp_path: Path) -> None:
     schedule = faults("power", [("complete", "write")] * 3, SECOND * 2 // 3)
     story = database("forgiving", schedule, directory=tmp_path / "run").record.story
-    assert "n1 is about to lose power, and the disk will lose unsynced changes of n1/" in "\n".join(story.lines())
+    assert "n1 loses power, and the disk loses unsynced changes of n1/" in "\n".join(story.lines())
 
 
 def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Path) -> None:
@@ -132,9 +132,9 @@ def test_the_events_say_when_the_power_fails_and_leave_out_faults_that_hit_nobod
     while_down = Fault(family="pause", on="n1", at="1500ms", lasts="100ms")
     story = database("forgiving", [power, while_down], keys=5, directory=tmp_path / "run").record.story
     events = [each for each in story.events if each.kind == "fault"]
-    assert [((each.time - events[0].time) // MILLISECOND, each.text) for each in events] == [
-        (0, "n1 is about to lose power"),
-        (300, "The power fails: n1"),
+    assert [((each.time - events[0].time) // MILLISECOND, each.text.partition(",")[0]) for each in events] == [
+        (0, "The disk stalls before a power failure: n1"),
+        (300, "n1 loses power"),
         (1000, "The fault ends: power n1"),
     ]
 
