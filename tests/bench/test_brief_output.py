@@ -146,7 +146,7 @@ def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     assert lines[-1].startswith("1 new cause: 1 passed, 1 failed in ")
     assert printed(1, "explain", "-q")[0].endswith("seed 4)")
     assert len(printed(0, "campaign", "ping_pong", "--seeds", 2, "--processes", 1, "--faults", "none")) <= 6
-    too_short = ("raft", "--seeds", 1, "--processes", 1, "--faults", "none", "--time", "1ms")
+    too_short = ("raft", "--name", "short", "--seeds", 1, "--processes", 1, "--faults", "none", "--time", "1ms")
     assert printed(2, "campaign", *too_short)[-1].startswith("1 inconclusive in ")
 
 

@@ -121,8 +121,9 @@ def test_a_campaign_and_a_test_suite(places, grade, case):
     files = ["--junit", "all.xml", "--markdown", "all.md"]
     places.command("campaign", *words, "--seeds", 1, "--name", "all", *files, "--json")
     places.junit("all.xml")
-    for path in ("all.md", "runs/all/index.html"):
-        places.shown[path] = re.search(rf"\b1 ({GRADES})", Path(path).read_text())[1]
+    head, _, row = (line.strip("| ").split(" | ") for line in re.findall(r"(?m)^\|.*", Path("all.md").read_text()))
+    places.shown["all.md"] = head[row.index("1")]
+    places.shown["page"] = re.search(rf"\b1 ({GRADES})", Path("runs/all/index.html").read_text())[1]
     places.shown["data frame"] = str(splitbrain.campaign_results("runs/all")["grade"][0])
     try:
         places.shown["verify()"] = bool(splitbrain.verify(system, **options))
