@@ -93,7 +93,8 @@ def _operations(run: JudgedRun, time: int, most: int) -> Iterator[Entry]:
         mark = "evidence" if each.index in evidence else ""
         yield Entry(each.invoked, "invoke", client, f"begins {request}", server=server, mark=mark)
         if each.completed is not None:
-            result = f"ends {request}: {answer(each, 80)}" + (f" ({error_of(each, 80)})" if each.error else "")
+            said, error = answer(each, 80), error_of(each, 80) if each.error else ""
+            result = f"ends {request}: " + (error if error.startswith(said) else said + f" ({error})" * bool(error))
             mark = "violation" if run.culprit and each.index == run.culprit.index else mark
             yield Entry(each.completed, "complete", client, result, server=server, mark=mark)
 

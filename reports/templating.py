@@ -75,13 +75,15 @@ def _with_answer(text: str, answered: str | None) -> Markup:
     before = r"\b(?:answers|was answered|result:|(?:read|got)(?: \S+ =)?)"
     found = re.search(rf"{before} ({re.escape(answered)})(?!\w|\.\d)", text) if answered else None
     if found is None:
-        return Markup.escape(text)
-    return Markup('{}<b class="bad">{}</b>{}').format(text[: found.start(1)], found[1], text[found.end(1) :])
+        return _with_code(text)
+    return Markup('{}<b class="bad">{}</b>{}').format(
+        _with_code(text[: found.start(1)]), found[1], text[found.end(1) :]
+    )
 
 
 def _with_code(text: str) -> Markup:
     """The text with the parts between backticks as code."""
-    parts = enumerate(plain(text, 2_000).split("`"))
+    parts = enumerate(re.split("`([^`]*)`", plain(text, 2_000)))
     return Markup().join(Markup("<code>{}</code>").format(part) if place % 2 else part for place, part in parts)
 
 

@@ -159,6 +159,8 @@ def _facts(plan: Plan, triage: Triage, cause: Cause, unfinished: str) -> Iterato
     chosen = "; ".join(sorted({kind.faults for kind in cause.kinds}))
     often = f"{cause.count:,} of {number_of(runs, 'run')} with the workload {workloads} and faults {chosen}"
     yield "How often", "; ".join(filter(None, (often, repeated(cause))))
+    if cause.explanation.place:
+        yield "Place", cause.explanation.place
     if is_tolerated(triage, cause):
         yield "Effect", TOLERATED
     if earlier := triage.earlier.get(cause.symptom):

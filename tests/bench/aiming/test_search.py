@@ -162,6 +162,7 @@ def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):
     printed = capsys.readouterr().out
     assert "place: n1 was killed after it removed `log`" in printed
     assert "log: interrupted create" in printed
+    assert "<dd>n1 was killed after it removed <code>log</code>" in Path("runs/night/index.html").read_text()
     (kept,) = Path("runs/night").glob("*/plan.json")
     assert f"splitbrain replay {kept.parent}" in printed
 
