@@ -61,10 +61,10 @@ def overview(
         tested = tested_sentence(tally.by_system[system]) if system in tally.by_system else ""
         shares = tally.assertions.get(system, ())
         systems.append(view.SystemResults(tally.name_of(system), variants, tested, tally.coverage.get(system), shares))
-    planned = "" if plan.size in (None, tally.count) else f" of {plan.size:,}"
+    tests = number_of(plan.size or tally.count, "test")
     return view.Overview(
         name=directory.name,
-        extent=f"{tally.count:,}{planned} tests in {spent}",
+        extent=f"{tally.count:,} of " * (plan.size not in (None, tally.count)) + f"{tests} in {spent}",
         title="; ".join(filter(None, (triage.headline or _without_causes(tally), triage.caveat))),
         outcome=tally.outcome,
         grades=counted(tally),

@@ -5,6 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 
+from splitbrain.reports.words import counted
+
 from ..exits import INVALID, NOT_A_PASS, VALID, worst
 from .causes import Cause, causes_of
 from .examples import place_of
@@ -100,5 +102,5 @@ def shortfall_of(done: int, planned: int | None, *, interrupted: bool) -> str:
     """Such as `interrupted after 5 of 10 tests`; "" if all tests have run to their end."""
     if not interrupted and (planned is None or done >= planned):
         return ""
-    tests = f"{done:,} test{'s' * (done != 1)}" if planned is None else f"{done:,} of {planned:,} tests"
+    tests = counted(done, "test") if planned is None else f"{done:,} of {counted(planned, 'test')}"
     return f"{'interrupted' if interrupted else 'ended'} after {tests}"
