@@ -2,6 +2,7 @@
 
 import fcntl
 import random
+import re
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -23,10 +24,13 @@ from .templates import ANYTIME, EVENTUALLY, FINALLY, FIRST, ON_THIS_MACHINE, PAR
 HEALTH_TIME: Final = 8.0
 HEALTH_PAUSE: Final = 0.5
 """Seconds that a health check may take, and seconds between two of them."""
+PORT_TIME: Final = 10.0
+"""Seconds for which the port of a healthy service is awaited. It may be one that is never opened."""
 SHARE: Final = 0.9
 """A program gets this part of its caller's time, so that its output and its assertions are read even if it hangs."""
 SETUP_TIME: Final = 60.0
 """Seconds for which tests wait for the SDKs' `setup_complete`."""
+BY_NAME: Final = " (a test reaches a service by its name and its own port, not at localhost)"
 
 
 @dataclass(frozen=True)
@@ -79,12 +83,13 @@ class Application(Database):
     def ready(self, site: Site) -> bool:
         """Only its first start is awaited. Whether it recovers from a fault is for the tests to judge."""
         part, was_ready = self._part(site), mark(site.name, "ready")
-        if not was_ready.exists():
-            if part.container.health:
-                self._check_health(part, site)
-            elif part.ports and not any(_listens(site, port) for port in part.ports):
-                raise Unknown(f"nothing listens at its port {part.ports[0]}: correct `ports`, or add a `healthcheck`")
-            was_ready.touch()
+        if was_ready.exists():
+            return True
+        # The health check of a database may pass while its entry point sets it up, and it has no port yet.
+        may_lack_port = bool(part.container.health) and self._healthy_for(part, site) > PORT_TIME
+        if part.ports and not may_lack_port and not any(_listens(site, port) for port in part.ports):
+            raise Unknown(f"nothing listens at its port {part.ports[0]}: correct `ports`, or add a `healthcheck`")
+        was_ready.touch()
         return True
 
     def set_up(self, site: Site) -> None:
@@ -119,14 +124,23 @@ class Application(Database):
 
     def _check(self, name: str, site: Site) -> str:
         ending = self.run_test(name, 0, site)
+        if ending.missing:
+            raise ContractError(f"it lacks a program: {ending.missing}")
         return "" if ending.code == 0 else (ending.code and ending.output.strip()) or ending.sentence
 
-    def _check_health(self, part: Part, site: Site) -> None:
-        words = part.container.words(site.name, part.container.health)
-        ending = execute("healthcheck", words, part.container.variables(site.name, site.binaries), HEALTH_TIME)
-        if ending.code != 0:
-            time.sleep(HEALTH_PAUSE)
-            raise Unknown(f"its healthcheck fails: {ending.sentence}")
+    def _healthy_for(self, part: Part, site: Site) -> float:
+        """The seconds since its health check passed. Raises Unknown until it has."""
+        container, passed = part.container, mark(site.name, "healthy")
+        if not passed.exists():
+            words, variables = (
+                container.words(site.name, container.health),
+                container.variables(site.name, site.binaries),
+            )
+            if (ending := execute("healthcheck", words, variables, HEALTH_TIME)).code != 0:
+                time.sleep(HEALTH_PAUSE)
+                raise Unknown(f"its healthcheck fails: {ending.sentence}")
+            passed.touch()
+        return time.time() - passed.stat().st_mtime
 
     def _run_jobs(self, group: str, site: Site) -> None:
         for job in self.jobs.get(group, ()):
@@ -152,8 +166,9 @@ class Driver:
         end = time.monotonic() + SHARE * self._site.timeout
         with _turn(op.f):
             ending = self._application.run_test(op.f, op.input, self._site, end - time.monotonic())
-        if ending.code != 0:
-            raise Unknown(ending.sentence)
+        if ending.code != 0 or ending.missing:
+            advice = BY_NAME if re.search(r"localhost|127\.0\.0\.1", ending.output) else ""
+            raise Unknown(f"{ending.missing or ending.sentence}{advice}")
 
     def close(self) -> None:
         """It holds nothing between its operations."""

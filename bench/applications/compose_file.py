@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
@@ -39,13 +39,18 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @dataclass(frozen=True)
 class Project:
-    """A compose file. Each of the `services` comes after those that it needs. `environment` is that of the tests."""
+    """A compose file. `services` are in the order of their start. `environment` is that of the tests."""
 
     name: str
     folder: Path
     services: Mapping[str, Service]
     settings: Settings
     environment: Mapping[str, str]
+
+    @property
+    def tests(self) -> Path:
+        """The folder of the tests."""
+        return self.folder / (self.settings.tests or "tests")
 
 
 class _Loader(yaml.SafeLoader):
@@ -78,7 +83,7 @@ def read(path: Path, options: Mapping[str, str]) -> Project:
             raise UsageError(f"{key} {reason}")
     name = variables.get("COMPOSE_PROJECT_NAME") or data.get("name") or re.sub(r"[^\w-]", "", folder.name.lower())
     settings = _settings_of(data)
-    services = _in_order(dict(_services(data, folder, variables)))
+    services = _in_order(_with_jobs(dict(_services(data, folder, variables))))
     return Project(str(name), folder, services, settings, environment_of(settings.environment, variables))
 
 
@@ -137,7 +142,15 @@ def _services(data: Mapping[str, Any], folder: Path, variables: Mapping[str, str
                     yield name, service
 
 
+def _with_jobs(services: Mapping[str, Service]) -> dict[str, Service]:
+    """A service runs once if another waits for its end."""
+    needs = [(name, need.condition) for each in services.values() for name, need in each.needs.items()]
+    awaited = {name for name, condition in needs if condition == "service_completed_successfully"}
+    return {name: replace(each, runs_once=each.runs_once or name in awaited) for name, each in services.items()}
+
+
 def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:
+    """Each service comes after those that it needs. Jobs come early, because others may not be ready without them."""
     if not services:
         raise UsageError("services: there is none to start: add one, or choose profiles with COMPOSE_PROFILES")
     for name, service in services.items():
@@ -145,7 +158,13 @@ def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:
             if needed not in services and need.required:
                 raise UsageError(f"services.{name}: depends_on: no service {needed} is started: check name and profile")
     needs = {name: [each for each in service.needs if each in services] for name, service in services.items()}
+    sorter, order = TopologicalSorter(needs), list[str]()
     try:
-        return {name: services[name] for name in TopologicalSorter(needs).static_order()}
+        sorter.prepare()
     except CycleError as error:
         raise UsageError(f"depends_on: the services wait for each other: {', '.join(error.args[1])}") from None
+    while ready := sorter.get_ready():
+        # A job that names no needs may still count on the others.
+        order += sorted(ready, key=lambda name: not (services[name].runs_once and needs[name]))
+        sorter.done(*ready)
+    return {name: services[name] for name in order}

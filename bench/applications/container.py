@@ -18,6 +18,8 @@ from .mounts import OWN, Mount, file_name, mounts_of
 from .service import Service
 
 USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+IN_IMAGES: Final = {**FIXED, "PATH": USUAL_PATH, "PYTHONDONTWRITEBYTECODE": ""}
+"""The official images of Python have no compiled modules. A run may write them, because it begins with a new copy."""
 NOBODY: Final = 65534
 
 
@@ -76,16 +78,16 @@ class Container:
         return {"HOSTNAME": name, **server, **self.environment}
 
 
-def container_of(service: Service, image: Image) -> Container:
-    """Raises UsageError for a user that the image lacks."""
+def container_of(service: Service, image: Image, shared: Sequence[Mount] = ()) -> Container:
+    """`shared` are mounts of other containers that it gets too. Raises UsageError for a user that the image lacks."""
     entrypoint = image.entrypoint if service.entrypoint is None else service.entrypoint
     usual = image.command if service.entrypoint is None else ()
     working_dir = os.path.normpath(os.path.join("/", service.working_dir or image.working_dir))
     user, group, home = _account(image, service.user or image.user)
-    base = {**FIXED, "PATH": USUAL_PATH, "HOME": home} if image.root else of_program(os.environ, ["sh"])
+    base = {**IN_IMAGES, "HOME": home} if image.root else of_program(os.environ, ["sh"])
     environment = {**base, **image.environment, **service.environment}
     try:
-        mounts = mounts_of(service, image, working_dir)
+        mounts = mounts_of(service, image, working_dir, shared)
     except OSError as error:
         raise UsageError(f"volumes: {error.filename} cannot be read: {error.strerror}") from None
     return Container(
@@ -109,10 +111,9 @@ def _home(name: str) -> Path:
 
 def _place(name: str, mount: Mount, disks: Mapping[str, str]) -> Path:
     """The place of a mount's files in the workspace. The directory of a server is its simulated disk."""
-    if mount.kind != "disk":
-        return _home(name) / f"at-{file_name(mount.target)}"
     if mount.name == OWN:
-        return WORKSPACE / name / file_name(mount.target)
+        place = file_name(mount.target)
+        return WORKSPACE / name / place if mount.kind == "disk" else _home(name) / f"at-{place}"
     return WORKSPACE / disks.get(mount.name, "shared-volumes") / file_name(mount.name)
 
 

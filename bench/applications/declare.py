@@ -2,7 +2,7 @@
 
 import hashlib
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
@@ -22,10 +22,20 @@ from .compose_file import Project, at_key, read
 from .container import Container, container_of
 from .image import Image
 from .image_store import stored
-from .mounts import disks_of
+from .mounts import bound_below, disks_of
 from .service import Service
 from .stand_ins import program_of, stand_in
-from .templates import ON_THIS_MACHINE, SINGLETON, UNDER_FAULTS, Template, named, templates_of
+from .templates import (
+    EVENTUALLY,
+    FINALLY,
+    ON_THIS_MACHINE,
+    SINGLETON,
+    UNDER_FAULTS,
+    Template,
+    named,
+    strays_in,
+    templates_of,
+)
 from .workload import workload_of
 
 DEFAULTS: Final = {"rate": 2, "clients": 3, "timeout": 10 * SECOND}
@@ -81,12 +91,13 @@ def _find(path: Path, options: Mapping[str, str]) -> _Found:
             containers[name] = container_of(service, images[name])
             if not containers[name].command:
                 raise UsageError("neither it nor its image has a command: add `command`")
-    folder = project.folder / (project.settings.tests or "tests")
-    if project.settings.tests and not folder.is_dir():
+    if project.settings.tests and not project.tests.is_dir():
         raise UsageError(f"x-splitbrain.tests: {project.settings.tests} is no folder")
-    templates = templates_of(folder, containers)
-    here = Image(origin="", working_dir=str(project.folder), folders={str(project.folder): str(project.folder)})
-    containers[ON_THIS_MACHINE] = container_of(Service(ON_THIS_MACHINE, environment=project.environment), here)
+    templates = templates_of(project.tests, containers)
+    home, mounts = str(project.folder), [mount for each in containers.values() for mount in each.mounts]
+    here = Image(origin="", working_dir=home, copies={home: home})
+    tests = Service(ON_THIS_MACHINE, environment=project.environment)
+    containers[ON_THIS_MACHINE] = container_of(tests, here, bound_below(home, mounts))
     return _Found(project, images, containers, templates)
 
 
@@ -104,12 +115,15 @@ def _with_tests(found: _Found, chosen: str) -> System:
             "no test program drives the services: add an executable file such as tests/parallel_driver_order "
             "(`splitbrain new --kind compose` writes an example), or test a database with --workload"
         )
-    template = templates.get(chosen) or next(iter(templates.values()))
+    chosen = chosen if chosen in templates else next(iter(templates))
+    template = templates[chosen]
     options = {**_options_of(found), **({TEMPLATE: tuple(templates)} if len(templates) > 1 else {})}
     has_singleton = any(named(each, SINGLETON) for each in templates.values())
     defaults = {**DEFAULTS, "timeout": SINGLETON_TIMEOUT} if has_singleton else DEFAULTS
-    application = _application(found, template)
-    return _system(found, application, workloads=(workload_of(template),), options=options, defaults=defaults)
+    application, workloads = _application(found, template), (workload_of(template),)
+    return _system(
+        found, application, _untested(found, chosen), workloads=workloads, options=options, defaults=defaults
+    )
 
 
 def _with_bundled_client(found: _Found, workload: str, choice: str) -> System:
@@ -130,12 +144,12 @@ def _options_of(found: _Found) -> dict[str, tuple[str, ...]]:
     return {name: tuple(values) for name, values in found.project.settings.options.items() if values}
 
 
-def _system(found: _Found, application: Application, **rest: Any) -> System:
+def _system(found: _Found, application: Application, notes: Iterable[str] = (), **rest: Any) -> System:
     return external(
         found.project.name,
         "the services of a compose file",
         application,
-        note="; ".join(_limits(found)),
+        note="; ".join((*_limits(found), *notes)),
         liveness=f"{application.within}s",
         failover=0,
         **rest,
@@ -144,19 +158,19 @@ def _system(found: _Found, application: Application, **rest: Any) -> System:
 
 def _application(found: _Found, template: Template) -> Application:
     services = found.project.services
-    needs = [(name, need.condition) for each in services.values() for name, need in each.needs.items()]
+    needed = {name for each in services.values() for name in each.needs}
     parts = {ON_THIS_MACHINE: Part(found.containers[ON_THIS_MACHINE], ["tests+"])}
     groups: dict[str, Group] = {}
     jobs: dict[str, list[str]] = {"": []}
     turn: list[str] = []  # the services that start together
     for name, service in services.items():
         container, image, numbers = found.containers[name], found.images[name], range(1, service.replicas + 1)
-        if service.runs_once or (name, "service_completed_successfully") in needs:
+        if service.runs_once:
             parts[name] = Part(container, [f"{name}+{each}" for each in numbers], is_repeated=service.restart != "no")
             jobs[""].append(name)
             continue
         # An image may name ports that this service does not open, as that of a worker does.
-        is_server = image.server or (name in dict(needs) and service.build is None)
+        is_server = image.server or (name in needed and service.build is None)
         group = _group_name(name, services)
         ports = service.ports or (image.ports if is_server else ())
         parts[name] = Part(container, [server_name(group, each) for each in numbers], ports, group)
@@ -205,3 +219,16 @@ def _limits(found: _Found) -> Iterator[str]:
         yield "not applied: networks, so all services reach each other"
     for file in sorted(found.project.folder.glob("*compose.override.y*ml")):
         yield f"{file.name} is not read"
+
+
+def _untested(found: _Found, chosen: str) -> Iterator[str]:
+    """The tests that a user may count on, and that do not run."""
+    if strays := strays_in(found.project.tests):
+        yield f"not run, because no prefix such as {EVENTUALLY} begins the name: {', '.join(strays)}"
+    for name, template in found.templates.items():
+        if not named(template, *UNDER_FAULTS):
+            yield f"not run, because the template {name} has no driver: {', '.join(template)}"
+        elif name != chosen:
+            yield f"not run without -o {TEMPLATE}={name}: {', '.join(template)}"
+    if not named(found.templates[chosen], EVENTUALLY, FINALLY):
+        yield f"no test begins with {EVENTUALLY} or {FINALLY}, so only assertions, crashes and recovery are judged"

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import select
 import shutil
 import signal
@@ -22,6 +23,8 @@ OUTPUT_FOLDER: Final = "ANTITHESIS_OUTPUT_DIR"
 VIOLATION: Final = "VIOLATION"
 LONGEST: Final = 1 << 16
 """Bytes that are kept of the end of an output."""
+_NOT_FOUND: Final = re.compile(r"^\S+: (line )?\d+: \S+: (command )?not found$", re.MULTILINE)
+"""A shell says this of a missing program. In a pipe, the exit code may not show it."""
 
 
 @dataclass(frozen=True)
@@ -30,6 +33,13 @@ class Ending:
 
     code: int | None
     output: str
+
+    @property
+    def missing(self) -> str:
+        """The complaint about a program that could not be started; "" if there is none."""
+        if found := _NOT_FOUND.search(self.output):
+            return found[0]
+        return self.sentence if self.code in (126, 127) else ""
 
     @property
     def sentence(self) -> str:

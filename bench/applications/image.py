@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 class Image:
     """`root` is the folder with its files. Without one, the files of this machine stand in for them.
 
-    Such a stand-in may have `folders`: for a place in the container, the folder of this machine that is copied there.
+    Such a stand-in may have `copies`: for a place in the container, the path of this machine that is copied there.
     It may also have a `server`, the name of the installed program that its entry point starts. `origin` ends the
     sentence "the service runs …", and `digest` tells the image from others.
     """
@@ -24,5 +24,5 @@ class Image:
     user: str = ""
     ports: tuple[int, ...] = ()
     volumes: tuple[str, ...] = ()
-    folders: Mapping[str, str] = field(default_factory=dict)
+    copies: Mapping[str, str] = field(default_factory=dict)
     server: str = ""

@@ -1,7 +1,7 @@
 """Decides which files a container has. No write of a container reaches an image, or a folder of the user."""
 
 import os
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path, PurePosixPath
 from typing import Final, Literal, NamedTuple
@@ -16,6 +16,8 @@ FEW: Final = 200
 DEVICES: Final = ("null", "zero", "full", "random", "urandom", "tty")
 STREAMS: Final = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
 OF_THE_RUN: Final = ("/dev", "/proc", "/sys")
+LOCAL: Final = ("ext4", "xfs", "btrfs", "f2fs", "tmpfs", "overlay")
+"""The file systems on which an overlay is known to work."""
 OWN: Final = ""
 """In place of a name: each replica of the service has one for itself."""
 
@@ -38,14 +40,18 @@ class Mount(NamedTuple):
     name: str = OWN
 
 
-def mounts_of(service: Service, image: Image, working_dir: str) -> list[Mount]:
+def mounts_of(service: Service, image: Image, working_dir: str, shared: Iterable[Mount]) -> list[Mount]:
     """The mounts of a service's containers. Each comes after those that it covers."""
     volumes = {target: Volume("volume", OWN, target) for target in image.volumes}
     is_mounted = any(_is_below(working_dir, each) for each in (*volumes, *(each.target for each in service.volumes)))
     if image.root and not is_mounted and not _has_files(_content(image, working_dir)):
         volumes[working_dir] = Volume("volume", OWN, working_dir)  # A server keeps its data there.
     volumes |= {each.target: each for each in service.volumes}
-    mounts = {target: Mount("copy", source, target) for target, source in image.folders.items()}
+    mounts = {
+        target: Mount("copy" if os.path.isdir(source) else "file", source, target)
+        for target, source in image.copies.items()
+    }
+    mounts |= {each.target: each for each in shared}
     mounts |= {target: _mount_of(volume, image) for target, volume in volumes.items()}
     mounts.setdefault("/dev/shm", Mount("memory", "", "/dev/shm"))
     wanted = [*mounts.values(), Mount("folder", "", working_dir)]
@@ -62,6 +68,11 @@ def disks_of(servers: Mapping[str, Iterable[Mount]]) -> dict[str, str]:
     return {name: only[0] for name, only in users.items() if len(only) == 1}
 
 
+def bound_below(folder: str, mounts: Iterable[Mount]) -> list[Mount]:
+    """The mounts of bound paths in this folder, each at that path. Tests so see the files that services write there."""
+    return [each._replace(target=each.name) for each in mounts if _is_below(each.name, folder)]
+
+
 def file_name(text: str) -> str:
     """A name for a file that stands for this path or name."""
     return quote(text.strip("/").replace("/", "+"), safe="+")[-200:]
@@ -74,7 +85,7 @@ def _mount_of(volume: Volume, image: Image) -> Mount:
     if volume.kind == "text":
         return Mount("text", source, target)
     if volume.kind == "bind" and os.path.isfile(source):
-        return Mount("file", source, target)
+        return Mount("file", source, target, source)
     content = source if volume.kind == "bind" else _content(image, target)
     if not _has_files(content):
         return Mount("disk", "", target, source)
@@ -87,8 +98,8 @@ def _content(image: Image, target: str) -> str:
     """The place of the image's own files at this path; "" if it has none."""
     if image.root:
         return str(inside(Path(image.root), target))
-    home = max((each for each in image.folders if _is_below(target, each)), key=len, default="")
-    return home and os.path.join(image.folders[home], os.path.relpath(target, home))
+    home = max((each for each in image.copies if _is_below(target, each)), key=len, default="")
+    return home and os.path.join(image.copies[home], os.path.relpath(target, home))
 
 
 def _has_files(folder: str) -> bool:
@@ -106,32 +117,44 @@ def _of_the_run() -> Iterator[Mount]:
     yield from (Mount("link", f"/proc/self/fd{end}", f"/dev/{name}") for name, end in STREAMS.items())
 
 
-def _this_machine(wanted: Iterable[Mount]) -> Iterator[Mount]:
-    """The files of this machine, with temporary folders of the container's own, and with room for further mounts."""
-    own = [
-        Mount("copy", each, each)
-        for each in ("/tmp", "/var/tmp")
-        if os.path.realpath(each) == each and os.path.isdir(each)
-    ]
-    covered = [*OF_THE_RUN, "/run", *(each.target for each in own)]
+def _this_machine(wanted: Sequence[Mount]) -> Iterator[Mount]:
+    """The folders of this machine, with room for further mounts. They are copies, wherever Linux can make one."""
+    temporary = [each for each in ("/tmp", "/var/tmp") if os.path.realpath(each) == each and os.path.isdir(each)]
+    covered = [*OF_THE_RUN, "/run", *temporary]
+    covers = [*covered, *(each.target for each in wanted if each.kind != "folder")]
     missing = [os.path.realpath(each.target) for each in wanted if not _fits(each)]
-    missing = [path for path in missing if not any(_is_below(path, each) for each in covered)]
+    missing = [path for path in missing if not any(path.startswith(f"{each}/") for each in covers)]
+    systems = _file_systems()
 
     def entries(folder: Path) -> Iterator[Mount]:
         for entry in sorted(folder.iterdir()) if os.access(folder, os.R_OK | os.X_OK) else ():
             path = str(entry)
-            if path in (*OF_THE_RUN, "/run", *missing):
+            if path in (*covered, *missing):
                 continue
             if entry.is_symlink():
                 yield Mount("link", os.readlink(entry), path)
             elif entry.is_dir() and any(_is_below(each, path) for each in missing):
                 yield from entries(entry)
             elif entry.is_dir():
-                yield Mount("rbind", path, path)
+                yield Mount("copy" if _can_be_copied(path, systems) else "rbind", path, path)
             elif entry.is_file() and folder != Path("/"):
                 yield Mount("bind", path, path)
 
-    yield from (Mount("empty", "", "/"), Mount("folder", "", "/run"), *entries(Path("/")), *own)
+    yield from (Mount("empty", "", "/"), Mount("folder", "", "/run"), *entries(Path("/")))
+    yield from (Mount("copy", each, each) for each in temporary)
+
+
+def _file_systems() -> dict[str, str]:
+    """The type of each mounted file system, by its place."""
+    rows = (line.split() for line in Path("/proc/self/mounts").read_text(errors="replace").splitlines())
+    return {place.replace(r"\040", " "): kind for _, place, kind, *_ in rows}
+
+
+def _can_be_copied(folder: str, systems: Mapping[str, str]) -> bool:
+    """Without root, no overlay can lie on a folder that has mounts below it."""
+    if any(place.startswith(f"{folder}/") for place in systems) or not os.access(folder, os.R_OK | os.X_OK):
+        return False
+    return systems.get(max((each for each in systems if _is_below(folder, each)), key=len, default="")) in LOCAL
 
 
 def _fits(mount: Mount) -> bool:

@@ -67,7 +67,7 @@ def program_of(server: str) -> Program:
 
 
 def _project(build: Build, working_dir: str) -> Image:
-    """A copy of the folder is the working directory. The Dockerfile gives the settings, but nothing is built."""
+    """A copy of the folder is the working directory. The Dockerfile gives settings and places, but nothing is built."""
     if not os.path.isdir(build.context):
         raise UsageError(f"build: {build.context} is no folder, and its image is not here: run `docker compose build`")
     file = Path(build.context, build.dockerfile)
@@ -82,9 +82,10 @@ def _project(build: Build, working_dir: str) -> Image:
             parent, *others = [word for word in argument.split() if not word.startswith("--")] or [""]
             image, stage = stages.get(parent, plain), "".join(others[1:])
         else:
-            image = stages[stage] = _after(image, instruction, argument)
+            image = stages[stage] = _after(image, instruction, argument, build.context)
     home = next((each for each in (image.working_dir, working_dir) if each not in ("", "/")), build.context)
-    return replace(image, working_dir=home, folders={build.context: build.context, home: build.context})
+    copies = {home: build.context, **image.copies, build.context: build.context}
+    return replace(image, working_dir=home, copies=copies)
 
 
 def _instructions(text: str) -> Iterator[tuple[str, str]]:
@@ -93,7 +94,7 @@ def _instructions(text: str) -> Iterator[tuple[str, str]]:
         yield instruction.upper(), argument
 
 
-def _after(image: Image, instruction: str, argument: str) -> Image:
+def _after(image: Image, instruction: str, argument: str, context: str) -> Image:
     known = {**LINKED, **image.environment}
     try:
         match instruction:
@@ -104,6 +105,8 @@ def _after(image: Image, instruction: str, argument: str) -> Image:
             case "WORKDIR":
                 folder = posixpath.join("/", image.working_dir, filled(argument, known).strip('"'))
                 return replace(image, working_dir=posixpath.normpath(folder))
+            case "COPY" if "--from" not in argument:
+                return replace(image, copies={**image.copies, **dict(_copies(image, filled(argument, known), context))})
             case "ENV":
                 words = shlex.split(argument)
                 pairs = (
@@ -115,6 +118,26 @@ def _after(image: Image, instruction: str, argument: str) -> Image:
     except ValueError as error:
         raise UsageError(f"build: `{instruction} {argument}` cannot be read ({error}): build the image") from None
     return image
+
+
+def _copies(image: Image, argument: str, context: str) -> Iterator[tuple[str, str]]:
+    """The targets and the sources of a COPY. A folder that is there already keeps its files, and gets further ones."""
+
+    def is_there(folder: str) -> bool:
+        return folder in (image.working_dir, *image.copies) or os.path.isdir(folder)
+
+    def placed(source: str, target: str) -> Iterator[tuple[str, str]]:
+        if os.path.exists(source) and not is_there(target):
+            yield target, source
+        elif os.path.isdir(source) and source != context:
+            for name in sorted(os.listdir(source)):
+                yield from placed(os.path.join(source, name), os.path.join(target, name))
+
+    *sources, written = re.findall(r'[^\s",\[\]]+', re.sub(r"(?<!\S)--\S+", "", argument)) or ["."]
+    target = os.path.normpath(os.path.join("/", image.working_dir, written))
+    for source in (os.path.normpath(f"{context}/{each}") for each in sources):
+        keeps_name = os.path.isfile(source) and (written.endswith("/") or is_there(target))
+        yield from placed(source, os.path.join(target, os.path.basename(source)) if keeps_name else target)
 
 
 def _command(argument: str) -> tuple[str, ...]:

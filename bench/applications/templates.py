@@ -15,6 +15,7 @@ FIRST, EVENTUALLY, FINALLY = "first_", "eventually_", "finally_"
 PARALLEL, SERIAL, SINGLETON, ANYTIME = "parallel_driver_", "serial_driver_", "singleton_driver_", "anytime_"
 UNDER_FAULTS: Final = (PARALLEL, SERIAL, SINGLETON, ANYTIME)
 PREFIXES: Final = (FIRST, *UNDER_FAULTS, EVENTUALLY, FINALLY)
+HELPER: Final = "helper_"
 IN_CONTAINERS: Final = "/opt/antithesis/test/v1"
 """The folder of the templates in the container of a service."""
 ON_THIS_MACHINE: Final = ""
@@ -57,6 +58,12 @@ def named(template: Template, *prefixes: str) -> list[str]:
     return [name for name in template if name.startswith(prefixes)]
 
 
+def strays_in(folder: Path) -> list[str]:
+    """The programs in the folder of the tests whose names have no prefix, perhaps by mistake."""
+    files = (each for each in sorted(folder.glob("*")) if each.is_file() and os.access(each, os.X_OK))
+    return [each.name for each in files if not each.name.startswith((*PREFIXES, HELPER))]
+
+
 def _in_folder(folder: Path) -> Iterator[tuple[str, TestProgram]]:
     for file in (*sorted(folder.glob("*")), *sorted(folder.glob("*/*"))):
         if _is_test(file.parent.name, file.name, file):
@@ -73,7 +80,7 @@ def _in_service(service: str, containers: Mapping[str, Container]) -> Iterator[t
 
 
 def _is_test(template: str, name: str, file: Path) -> bool:
-    return name.startswith(PREFIXES) and not template.startswith(("helper_", "__pycache__")) and not file.is_dir()
+    return name.startswith(PREFIXES) and not template.startswith((HELPER, "__pycache__")) and not file.is_dir()
 
 
 def _names_in(container: Container, folder: str) -> list[str]:

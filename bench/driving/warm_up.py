@@ -31,6 +31,8 @@ OTHER_KINDS: Final = 10 * SECOND
 """How long one kind of operation may fail while writes succeed, unless the adapter states `starts_within`."""
 PAUSE: Final = 50 * MILLISECOND
 """The time between a failure and the next try."""
+SEE_LOGS: Final = "See the logs of the services, and adapter.log"
+SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a cluster that needs longer"
 MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
 """A refusal is a right answer to these probes: the queue may be empty, and the tag does not match."""
 
@@ -79,14 +81,15 @@ class FirstSuccess(WarmUp):
     """The first requests of a user's workload, slowly, until one succeeds.
 
     Such a workload may count on being the first to write, and its probes may fail until it has. So nothing is added.
-    If it `backs_off`, the pauses grow with the time, because each request of an application may start a program.
+    For an application the pauses grow with the time, because each of its requests may start a program.
     """
 
     is_extra = False
 
-    def __init__(self, requests: Generator, timeout: int, patience: int, backs_off: bool = False) -> None:
+    def __init__(self, requests: Generator, timeout: int, patience: int, is_application: bool = False) -> None:
         self._requests = requests
-        self._backs_off = backs_off
+        self._backs_off = is_application
+        self._advice = SEE_LOGS if is_application else SLOW_CLUSTER
         self._timeout = timeout
         self._patience = patience
         self._end: int | None = None
@@ -100,7 +103,7 @@ class FirstSuccess(WarmUp):
             return DONE
         if context.now >= self._end:
             if self._failure is not None:
-                self.problem = _not_served("no operation succeeded", self._patience, self._failure)
+                self.problem = _not_served("no operation succeeded", self._patience, self._failure, self._advice)
             return DONE
         if context.now < self._again:
             return Wait(self._again)
@@ -270,11 +273,10 @@ def _is_answer(request: Request, completion: Completion) -> bool:
     return completion.outcome == "ok" or (completion.outcome == "fail" and request.f in MAY_BE_REFUSED)
 
 
-def _not_served(what: str, patience: int, failure: Update) -> str:
+def _not_served(what: str, patience: int, failure: Update, advice: str = SLOW_CLUSTER) -> str:
     return (
         f"before any fault, {what} within {patience / SECOND:g} s; the last {failure.op.f} of {failure.op.node} ended "
-        f"with: {_error(failure.completion)}. See the servers' logs, or set `starts_within` for a "
-        "cluster that needs longer"
+        f"with: {_error(failure.completion)}. {advice}"
     )
 
 

@@ -92,7 +92,7 @@ class Skips(Jobs):
 class Exits(Jobs):
     """Its worker ends after each round, also during the checks."""
 
-    script = f"sleep 3; {WORK}; exit 3"
+    script = f"sleep 6; {WORK}; exit 3"
 
 
 class Restarts(Exits):

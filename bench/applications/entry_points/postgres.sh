@@ -37,6 +37,6 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
     done
     pg_ctl --wait --silent --mode fast stop
 fi
-# PostgreSQL refuses to start if a kill has left this file empty. That is not the application's fault.
-[ -s "$PGDATA/postmaster.pid" ] || rm -f "$PGDATA/postmaster.pid"
+# PostgreSQL refuses to start if a fault has left a lock file without a process id. That is not the application's bug.
+rm -f "$PGDATA/postmaster.pid" /run/postgresql/.s.PGSQL.*.lock
 exec "$SPLITBRAIN_SERVER" "$@"

@@ -64,7 +64,8 @@ def versions(programs: Mapping[str, Program], paths: Mapping[str, str]) -> dict[
 
 def misplaced(commands: Sequence[Sequence[str]], directory: Path) -> str:
     """What to do about a file in a command that is here, but not where the server starts; "" if there is none."""
-    for word in (word for command in commands for word in command[1:]):
+    in_directory = [command for command in commands if not any(word.startswith("--wd=") for word in command)]
+    for word in (word for command in in_directory for word in command[1:]):
         if not Path(word).is_absolute() and os.path.isfile(word) and not (directory / word).exists():
             return f"{word} is not in the server's directory, where it starts: give {Path(word).absolute()}"
     return ""

@@ -14,6 +14,8 @@ FIRST_DELAY: Final = 100 * MILLISECOND
 LONGEST_DELAY: Final = 60 * SECOND
 STABLE: Final = 10 * SECOND
 """After a life of this length, the delays begin again with the first."""
+STARTED: Final = 3 * SECOND
+"""A server that fails sooner has not started."""
 
 
 @dataclass
@@ -25,6 +27,8 @@ class _Life:
     delay: int = 0
     """How long the server has waited before this life, or waits after it once `due` is set."""
     due: int | None = None
+    false_starts: int = 0
+    """How many lives in a row have failed within the time `STARTED`."""
 
 
 class Restarts:
@@ -54,6 +58,10 @@ class Restarts:
             elif now >= life.due:
                 self._start(server.name)
 
+    def false_starts(self) -> dict[Server, int]:
+        """The servers that have failed at once and have not started since, each with the number of these failures."""
+        return {server: life.false_starts for server, life in self._lives.items() if life.false_starts}
+
     def warnings(self) -> Iterator[str]:
         """A sentence for each server that was restarted."""
         for name, codes in self._codes.items():
@@ -61,7 +69,12 @@ class Restarts:
             yield f"{name} ended by itself{often} {ending(codes[-1])}, and was restarted"
 
     def _notice_end(self, server: Server, life: _Life, now: int) -> None:
-        if (code := server.exit_code) is None:
+        code = server.exit_code
+        if code == 0 or now - life.began >= STARTED:
+            life.false_starts = 0
+        elif code is not None:
+            life.false_starts += 1
+        if code is None:
             return
         server.end_processes()
         server.doubt()

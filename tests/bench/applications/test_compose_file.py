@@ -152,10 +152,35 @@ def test_the_notes_say_what_differs_from_docker(project: Path) -> None:
         "cache runs the installed redis-server in place of the image redis:7-alpine",
         "not applied to app: mem_limit",
         "not applied: networks, so all services reach each other",
+        "no test begins with eventually_ or finally_, so only assertions, crashes and recovery are judged",
     ]
     container = system.database.parts["app"].container
     assert (container.command, container.environment["A"]) == (("serve", "now"), "1")
     assert "--wd=/app" in container.entry
+
+
+def test_the_notes_name_each_test_that_does_not_run(project: Path) -> None:
+    names = ("eventualy_paid", "helper_h", "a/anytime_a", "a/finally_a", "b/anytime_b", "checks/finally_c")
+    write(
+        project, {"compose.yaml": "services: {app: {build: ., command: x}}"} | {f"tests/{each}": "" for each in names}
+    )
+    assert system_of("compose.yaml", {}, None).fault_model.note.split("; ")[1:] == [
+        "not run, because no prefix such as eventually_ begins the name: eventualy_paid",
+        "not run without -o template=b: anytime_b",
+        "not run, because the template checks has no driver: finally_c",
+    ]
+
+
+def test_a_job_starts_before_services_that_may_count_on_it(project: Path) -> None:
+    compose = """
+        services:
+          db: {image: redis}
+          api: {build: ., depends_on: [db]}
+          migrate: {build: ., depends_on: [db]}
+          worker: {build: ., depends_on: {migrate: {condition: service_completed_successfully}}}
+    """
+    write(project, {"compose.yaml": compose})
+    assert list(compose_file.read(Path("compose.yaml"), {}).services) == ["db", "migrate", "api", "worker"]
 
 
 def test_a_run_depends_on_tests_and_variables(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:

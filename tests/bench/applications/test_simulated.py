@@ -1,5 +1,6 @@
 """Applications in the simulator. Their services and tests are shell scripts that share the volume /shared."""
 
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -103,6 +104,51 @@ def test_services_wait_for_health_and_for_jobs(project: Path) -> None:
         simulated(project, {}, options={"CODE": "4"})
 
 
+@pytest.mark.parametrize(
+    ("worker", "message"),
+    [
+        ("sh -c 'echo no module; exit 1', restart: always", r"worker1 ends again and again: no module \(from"),
+        ("sleep 2", "worker1 ended by itself, with code 0.*once: true"),
+    ],
+)
+def test_a_worker_that_cannot_start_is_an_error_and_no_bug(project: Path, worker: str, message: str) -> None:
+    compose = f"services: {{worker: {{build: ., command: {worker}}}}}"
+    with pytest.raises(ContractError, match=message):
+        simulated(project, {"compose.yaml": compose, "tests/anytime_a": ":", "tests/finally_done": "false"})
+
+
+@pytest.mark.parametrize("check", ["absent_program", "! absent_program | grep lost"])
+def test_a_check_that_lacks_a_program_gives_no_verdict(project: Path, check: str) -> None:
+    result = simulated(project, IDLE | {"tests/anytime_a": ":", "tests/eventually_e": check})
+    assert result.grade == "unknown"
+    assert "absent_program: not found" in result.record.sentence.replace("command ", "")
+
+
+def test_a_healthy_service_is_awaited_until_it_listens(project: Path) -> None:
+    listen = "import socket, time; time.sleep(4); held = socket.create_server(('', 5432)); time.sleep(1e4)"
+    healthy = "build: ., healthcheck: {test: 'true'}"
+    compose = f"""
+        services:
+          db: {{{healthy}, command: [{sys.executable}, -S, -c, "{listen}"], expose: [5432]}}
+          job: {{build: ., command: bash -c "true>/dev/tcp/db/5432", depends_on: [db], x-splitbrain: {{once: true}}}}
+          other: {{{healthy}, command: sleep 10000, expose: [9229]}}
+    """
+    assert simulated(project, {"compose.yaml": compose, "tests/anytime_a": ":"}).grade == "valid"
+
+
+def test_a_project_has_the_files_of_its_dockerfile_and_tests_see_bound_folders(project: Path) -> None:
+    files = {
+        "compose.yaml": "services: {app: {build: ., volumes: ['./out:/out']}}",
+        "Dockerfile": "FROM debian\nWORKDIR /app\nCOPY src/ .\nCOPY --chown=1 start /usr\nCMD sh /usr/start",
+        "start": "cat word > /out/file; sleep 10000",
+        "src/word": "seen",
+        "tests/anytime_a": "cat out/file",
+    }
+    result = simulated(project, files)
+    assert (result.grade, log_of(result, "adapter")[0]) == ("valid", "anytime_a: seen")
+    assert not (project / "out").exists()
+
+
 def image(project: Path, entry: str, **config: Any) -> None:
     files = {"etc/passwd": "root:x:0:0::/root:\napp:x:77:88::/home/app:\n", "etc/old": "", "var/data": "-> /data"}
     upper = {"etc/.wh.old": "", "entry": entry, "opt/antithesis/test/v1/main/anytime_a": "#!/bin/sh\nid -u; cat /tmp/*"}
@@ -135,7 +181,7 @@ def test_a_power_failure_undoes_names_that_absolute_paths_have_changed(project: 
     entry = """
         echo '{"antithesis_setup": {}}' > $ANTITHESIS_SDK_LOCAL_OUTPUT; : > /tmp/note
         echo $(ls /data); [ -e /data/synced ] && exec sleep 10000
-        : > /data/old; sleep 1; : > /data/synced; sync /data/synced /data
+        : > /data/old; sleep 4; : > /data/synced; sync /data/synced /data
         : > /var/data/new; mv /data/old /var/data/moved; sleep 10000
     """
     image(project, entry, Volumes={"/data": {}, "/tmp": {}})
