@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.errors import ContractError
+from splitbrain.errors import ContractError, UsageError
 from splitbrain.systems.large_values import OPTION
 
 from ..definition.test import Test
@@ -24,7 +24,7 @@ def with_fitting_values(test: Test, run: Callable[[Test], RunResult]) -> RunResu
     assert test.plan.aim is not None
     if not test.plan.aim.enlarges_values:
         return run(test)
-    with suppress(ContractError):
+    with suppress(ContractError, UsageError):  # The second says that no write of the warm-up succeeded.
         result = run(test)
         if result.grade in ("valid", "interrupted") or _is_flawless(run(_control(test))):
             return result

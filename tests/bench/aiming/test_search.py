@@ -184,6 +184,12 @@ def test_a_server_that_takes_no_large_values_gets_small_ones():
     )
 
 
+def test_a_server_that_refuses_each_large_value_gets_small_ones():
+    """No write of the warm-up succeeds, as with OVSDB, whose column holds only numbers."""
+    row = carry_out(enlarged(store("refuses-strings", time="2s")))
+    assert (row.grade, row.sites.minds_large_values) == ("valid", True)
+
+
 def test_large_values_reach_a_server_whose_adapter_knows_nothing_of_them(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(Path(__file__).resolve().parents[2] / "helpers" / "single_server")
     test = Test(

@@ -4,10 +4,18 @@ import json
 import sys
 from pathlib import Path
 
-from splitbrain import Database, Unknown, external
+from splitbrain import Database, Refused, Unknown, external
 
 SERVER = str(Path(__file__).with_name("server.py"))
-FLAWS = ("none", "removes-log-first", "unsynced-snapshot", "hasty-recovery", "never-syncs", "expires")
+FLAWS = (
+    "none",
+    "removes-log-first",
+    "unsynced-snapshot",
+    "hasty-recovery",
+    "never-syncs",
+    "expires",
+    "refuses-strings",
+)
 
 
 class Client:
@@ -15,6 +23,8 @@ class Client:
         self.site = site
 
     def invoke(self, op):
+        if isinstance(op.input, str) and self.site.options["flaw"] == "refuses-strings":
+            raise Refused("expected a number")
         with self.site.connect() as connection:
             connection.sendall(f"{op.f} {op.key} {json.dumps(op.input)}".encode())
             answer = connection.recv(1000)
