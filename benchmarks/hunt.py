@@ -1,0 +1,64 @@
+"""Searches one system for some CPU seconds, and prints the result as a row of a table.
+
+    python benchmarks/hunt.py SYSTEM [--limit 60] [--seed 1] [--servers N] [--workload NAME] [-o NAME=VALUE]...
+
+A server gets only the aimed runs of `splitbrain run --until-failure`, and a compose file gets all runs. The search goes
+on after a failure, and keeps each failed run. Its seconds include the servers, and the repeats that place a failure.
+"""
+
+from collections import Counter
+from collections.abc import Iterator
+from itertools import count
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import click
+from known_bugs import adopt_orphans, cpu_seconds
+from msgspec.structs import replace
+
+from splitbrain import Test
+from splitbrain.bench.campaign.aimed_jobs import TURN, AimedJobs
+from splitbrain.bench.campaign.job import Job, carry_out
+from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.row import NOT_STARTED, Row
+from splitbrain.reports.sites import SiteCoverage
+
+
+def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
+    plan, end = Plan(tests=(Job(test=test),)), cpu_seconds() + limit
+    with TemporaryDirectory() as table:
+        jobs = AimedJobs(plan.tests, Path(table))
+        for number in count(step=1 if test.system.endswith(".yaml") else TURN):
+            job = jobs.aimed(plan.job(number))
+            row = carry_out(replace(job, directory=str(runs / f"seed-{job.test.seed}")))
+            jobs.tell(row)
+            yield row
+            if row.grade in (NOT_STARTED, "interrupted") or cpu_seconds() >= end:
+                return
+
+
+@click.command(help=__doc__)
+@click.argument("system")
+@click.option("--limit", default=60.0, help="CPU seconds after which no run begins.")
+@click.option("--seed", default=1, help="The first seed.")
+@click.option("--servers", type=int)
+@click.option("--workload")
+@click.option("-o", "options", multiple=True, help="A setting of the system.")
+@click.option("--runs-dir", default="runs", type=click.Path(path_type=Path), help="Where failed runs are kept.")
+def main(system: str, limit: float, options: tuple[str, ...], runs_dir: Path, **given: str | int | None) -> None:
+    settings = dict(option.split("=", 1) for option in options)
+    test = Test(system, world="simulated", options=settings, **{name: value for name, value in given.items() if value})
+    adopt_orphans()
+    before, grades, sites = cpu_seconds(), Counter[str](), SiteCoverage()
+    for row in search(test, limit, runs_dir):
+        grades[row.grade] += 1
+        if row.sites:
+            sites.add(row.sites)
+        failure = "" if row.passed else f": {row.sentence} ({row.place or 'no place'}; {row.directory})"
+        click.echo(f"seed {row.seed}, after {cpu_seconds() - before:.0f} CPU s, {row.grade}{failure}", err=True)
+    runs = ", ".join(f"{number} {grade}" for grade, number in grades.items())
+    click.echo(f"| {system} | {cpu_seconds() - before:.0f} | {runs} | {len(sites.tried)} of {len(sites.seen)} |")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,27 @@
+# Job queues on Redis that promise to run each job at least once. The library must be installed for `python3`.
+#   splitbrain run benchmarks/servers/queues/compose.yaml --world simulated -o LIBRARY=rq --until-failure
+services:
+  redis:
+    image: redis:7
+    command: redis-server --appendonly yes --appendfsync always
+  api:
+    image: python:3
+    command: python3 api.py ${LIBRARY}
+    volumes: [.:/app]
+    working_dir: /app
+    expose: [8000]
+    depends_on: [redis]
+    restart: always
+    x-splitbrain: {faults: []}
+  worker:
+    image: python:3
+    command: python3 with_${LIBRARY}.py
+    volumes: [.:/app]
+    working_dir: /app
+    depends_on: [redis]
+    restart: always
+
+x-splitbrain:
+  within: 300s
+  options:
+    LIBRARY: [rq, dramatiq, arq]
