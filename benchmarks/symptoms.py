@@ -86,6 +86,26 @@ def cluster_forgotten(run: RunResult) -> bool:
     return "liveness" in run.found_by and "NOCLUSTER" in run.record.sentence
 
 
+def store_never_opens(run: RunResult) -> bool:
+    """The last line that InfluxDB logs is the one before it opens its files."""
+    return _crashed_with(run, "op_name=tsdb_open op_event=start")
+
+
+def damaged_value(run: RunResult) -> bool:
+    """After a power failure, a library returns text that is no JSON or no UTF-8, or a value that nobody wrote."""
+    is_damaged = _crashed_with(run, "JSONDecodeError", "UnicodeDecodeError") or "(damaged," in run.record.sentence
+    return is_damaged and bool(_periods(run, "power"))
+
+
+def log_not_replayed(run: RunResult) -> bool:
+    return _crashed_with(run, "Failed to replay wal record")
+
+
+def lost_after_power_failure(run: RunResult) -> bool:
+    """A read misses an acknowledged write, in a run with a power failure."""
+    return bool(_evidence(run, "lost write", "stale read") and _periods(run, "power"))
+
+
 def _crashed_with(run: RunResult, *texts: str) -> bool:
     return any(text in crash.sentence for crash in run.record.crashes for text in texts if not crash.excuse)
 
