@@ -1,0 +1,1 @@
+../shared/beanstalkd_server.py

@@ -1,0 +1,1 @@
+../shared/nats_cluster.py

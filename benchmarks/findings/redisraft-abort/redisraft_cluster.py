@@ -1,0 +1,1 @@
+../shared/redisraft_cluster.py
