@@ -444,7 +444,7 @@ class LeverInjector:
         elif power and family in STORAGE:
             if self._model.traced and family != "disk.loss":
                 return power.drop_writes(name)
-            reason = "no database can lose its disk" if family == "disk.loss" else _NEEDS_SIMULATOR
+            reason = "no real server can lose its disk" if family == "disk.loss" else _NEEDS_SIMULATOR
             effect.downgraded = f"{name} was only killed, since {reason}"
         return ()
 

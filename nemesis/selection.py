@@ -8,6 +8,17 @@ from splitbrain.systems.system import FaultModel, Share, Tolerance
 
 from .family import BY_NAME, DISKS, FAMILIES, LOSSY, STOPS, Family
 
+KINDS: Mapping[str, str] = {
+    "partition": "some servers cannot reach others, one way or both",
+    "kill": "servers are killed, and start again",
+    "power": "real servers lose power, and with it their unsynced writes",
+    "pause": "servers stand still, and go on later",
+    "clock": "clocks drift and jump",
+    "disk": "disks are lost or tear writes; of real servers, files are damaged",
+    "network": "messages are lost, late or doubled; of real servers, packets are lost or late, and connections reset",
+}
+"""The names that most users choose from. The last three stand for those of several families that suit the system."""
+
 PATTERNS: Mapping[str, str] = {
     "moving": "one partition follows another without a pause, or one server changes sides",
     "leaders": "each new leader is killed, paused or cut off soon after its election",
@@ -134,7 +145,7 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
         return ()
     within = _offered(model) if beyond_tolerance else allowed(model)
     parts = [part.strip() for part in faults.split(",")]
-    named = {name for part in parts if part != SWARM for name in _named(part)}
+    named = {name for part in parts if part != SWARM for name in _meant(part, model, within)}
     asked = tuple(name for name in (*FAMILIES, *PATTERNS) if name in named)
     for refusal in chain(_impossible(asked, model), _unpromised(asked, model, within, beyond_tolerance)):
         raise UsageError(f"faults: {refusal}")
@@ -149,6 +160,9 @@ def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) 
     names = (name for name in allowed(model) if name in DEMANDS and (name in model.swarm or not model.swarm))
     return tuple(name for name in names if not (beyond_tolerance and name in _PROMISES))
 
+
+_OF_PACKETS = ("packets.loss", "packets.delay", "packets.reset")
+"""The faults of packets that both the simulator and network namespaces have."""
 
 _PROMISES: Mapping[str, str] = {
     "away": "the promise of `liveness` with `away` or `crash`, which nodes and simulated services make within their "
@@ -199,7 +213,7 @@ def _unpromised(
 ) -> Iterator[str]:
     """The refusals of faults that the system does not promise to survive, the most helpful first."""
     if "power" in within and (torn := [name for name in ("disk.reorder", "disk.torn") if name in {*asked} - {*within}]):
-        yield f"{', '.join(torn)} is not in this database's `Tolerance`: use power, which tears simulated writes too"
+        yield f"{', '.join(torn)} is not in this system's `Tolerance`: use power, which tears simulated writes too"
     for name, promise in _PROMISES.items():
         if name in asked and (beyond_tolerance or name not in within):
             yield f"{name} tests {promise}: leave it out"
@@ -216,9 +230,22 @@ def _unpromised(
         )
 
 
+def _meant(name: str, model: FaultModel, within: Sequence[str]) -> Sequence[str]:
+    """The families and patterns of a name. A kind means those of its families that are `within`, if there are any."""
+    if name == "network":
+        families = _OF_PACKETS if model.foreign else _named("messages")
+    else:
+        families = _named(name)
+    tolerated = [family for family in families if family in within]
+    if name == "disk" and not tolerated and "corruption" in within:
+        return ("corruption",)
+    return tolerated if tolerated and name in KINDS else families
+
+
 def _named(name: str) -> Sequence[str]:
     names = (*FAMILIES, *PATTERNS)
     found = [known for known in names if known == name or known.startswith(f"{name}.")]
     if not found:
-        raise UsageError(f"faults: there is no {name!r}; use swarm, none, or some of {', '.join(names)}")
+        choices = f"swarm, none, or some of {', '.join(KINDS)}"
+        raise UsageError(f"faults: there is no {name!r}; use {choices} (`splitbrain list faults` has more)")
     return found

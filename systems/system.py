@@ -342,7 +342,8 @@ class System:
 
     `isolation` is the level by which its transactions are judged, or a level for each value of its option `isolation`.
     `adapters` take the place of `database` for some workloads, by the name of the workload. `own_workloads` has those
-    of the `workloads` that were given as objects.
+    of the `workloads` that were given as objects. `world` is the world of a test that names none, if it is not the
+    usual one.
     """
 
     name: str
@@ -362,6 +363,7 @@ class System:
     adapters: Mapping[str, Database] = field(default_factory=dict)
     cluster: RunningCluster | None = None
     own_workloads: Mapping[str, "NamedWorkload"] = field(default_factory=dict)
+    world: str | None = None
 
     def __post_init__(self) -> None:
         """Take a single workload. Raises UsageError for a fault model or monitors that are none."""

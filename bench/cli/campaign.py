@@ -41,7 +41,7 @@ from ..worlds.choice import kind_of_test
 from . import completion
 from .campaign_file import Contents, of_tests, read
 from .common_options import runs_dir, shrinking
-from .help import OF_TESTS, Command
+from .help import COMMON_OF_TESTS, OF_TESTS, Command
 from .jobs import jobs, jobs_option
 from .json_output import Document, Output, absent_document, json_option, path_of, tally_document
 from .option_types import length, number, size
@@ -68,6 +68,7 @@ LONGEST_NAME: Final = 40
         "splitbrain campaign nightly.toml --resume",
     ),
     groups=OF_TESTS,
+    common=COMMON_OF_TESTS,
 )
 @click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...", shell_complete=completion.systems)
 @length(

@@ -15,36 +15,36 @@ from .help import write_examples
 from .project_defaults import defaults_for
 
 COMMANDS: Final = {
-    "demo": "Find a planted split-brain bug, then test the same cluster without the bug.",
-    "new": "Write a small project that works, to plug in a system of your own.",
-    "run": "Run a system under a workload while faults are injected, and judge what happened.",
+    "demo": "Find a planted bug, then test the same cluster without it.",
+    "new": "Write a small project, as a start for a server of your own.",
+    "run": "Run a system under faults, and judge what its clients saw.",
     "probe": "Judge a cluster that already runs while a command of yours disturbs it.",
     "campaign": "Run many tests on all cores, and sort their failures by cause.",
     "explore": "Try all orders of messages, timers and restarts, and show a shortest failing trace.",
     "check": "Judge recorded histories.",
-    "explain": "Explain why a run failed: the violation, the needed faults, the state changes.",
+    "explain": "Explain why a run failed.",
     "serve": "Show the runs of a directory in a browser.",
     "replay": "Run a recorded test again, and compare the two runs.",
-    "shrink": "Find the fewest faults and operations with which a run still fails.",
+    "shrink": "Find the fewest faults and operations that still fail.",
     "lab": "Start, check and grade the labs of a course on distributed systems.",
-    "versions": "Repeat a finding with several versions of a database, and compare how often each shows it.",
+    "versions": "Repeat a finding with several versions of a server, and compare how often each shows it.",
     "maelstrom-node": "Serve as a node of Maelstrom: one of the bundled systems behind its protocol.",
     "skill": "Write a short guide for coding agents.",
     "clean": "Undo the faults and remove the processes and data that killed runs have left behind.",
-    "list": "List systems, their options, workloads, faults, models, checkers, bugs, or the runs that are kept.",
+    "list": "List systems, workloads, faults, models, or the kept runs.",
 }
 
 SECTIONS: Final = {
     "Start here": ("demo", "new", "list"),
-    "Test a system": ("run", "campaign", "explore", "probe", "check"),
-    "Look into a failure": ("explain", "replay", "shrink", "serve", "versions"),
+    "Test a system": ("run", "campaign", "check"),
+    "Look into a failure": ("explain", "replay", "shrink", "serve"),
 }
-"""The headings of the help. The remaining commands follow them."""
+"""The headings of the help. The remaining commands are only named."""
 
 EXAMPLES: Final = (
     "splitbrain demo",
-    "splitbrain run raft --bug reads-locally --until-failure",
-    "splitbrain campaign raft paxos --for 1m",
+    "splitbrain run my_server.py --until-failure",
+    "splitbrain run compose.yaml --world simulated --until-failure",
     "splitbrain check history.edn",
 )
 
@@ -67,16 +67,18 @@ class LazyGroup(click.Group):
                 ctx.exit()
             args = [*args[1:], "--help"]
         name, command, rest = super().resolve_command(ctx, args)
-        if name is not None and not ctx.resilient_parsing and "--help" not in rest:
+        if name is not None and not ctx.resilient_parsing and {"--help", "--help-all"}.isdisjoint(rest):
             ctx.default_map = {name: defaults_for(name, rest, COMMANDS, _load)}
         return name, command, rest
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         listed = {name for names in SECTIONS.values() for name in names}
         others = [name for name in COMMANDS if name not in listed]
-        for heading, names in {**SECTIONS, "Other commands": others}.items():
+        for heading, names in SECTIONS.items():
             with formatter.section(heading):
                 formatter.write_dl([(name, COMMANDS[name]) for name in names])
+        formatter.write_paragraph()
+        formatter.write_text(f"Other commands: {', '.join(others)}.")
         write_examples(EXAMPLES, formatter)
 
 

@@ -115,7 +115,7 @@ def _shrink(path: Path, test: Test, results: Results, seconds: float) -> tuple[l
 
     if is_too_costly(test, results.size.operations, seconds):
         return [shrink_hint(test, path)], False
-    with reporter(f"{test.system}, seed {test.seed}") as progress:
+    with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         try:
             again = run(test, progress=progress, recording=Recording(read_plan(path), results.record.command))
         except SplitbrainError as error:

@@ -20,24 +20,52 @@ OF_TESTS: Final[Groups] = {
     "Output": "--verbose --quiet --json --junit --markdown --coverage --runs-dir --pcap --keep-data",
 }
 
+COMMON_OF_TESTS: Final = (
+    "--seed --seeds --until-failure --for --name --jobs --bug --servers --option --binary --world --workload "
+    "--faults --time --verbose --json --junit"
+)
+"""The flags that `--help` shows for a command that runs tests."""
+
+_WANTS_ALL: Final = "splitbrain.help-all"
 _RANGE: Final = re.compile(r"\s*\[x>=\d+\]|; x>=\d+")
 
 
 class Command(click.Command):
-    """A command with `examples`, which are command lines, and with `groups` of options."""
+    """A command with `examples`, which are command lines, and with `groups` of options.
 
-    def __init__(self, *given: Any, examples: Sequence[str] = (), groups: Groups | None = None, **more: Any) -> None:
+    If `common` names some flags, `--help` shows only these, and `--help-all` shows all.
+    """
+
+    def __init__(
+        self, *given: Any, examples: Sequence[str] = (), groups: Groups | None = None, common: str = "", **more: Any
+    ) -> None:
         super().__init__(*given, **more)
         self.examples = examples
         self.groups = groups or {}
+        self.common = frozenset(common.split())
+
+    def get_params(self, ctx: click.Context) -> list[click.Parameter]:
+        return [*super().get_params(ctx), *([_HELP_ALL] if self.common else [])]
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         write_examples(self.examples, formatter)
+        options = [each for each in self.get_params(ctx) if isinstance(each, click.Option) and not each.hidden]
+        if not self.common or ctx.meta.get(_WANTS_ALL):
+            self._write_groups(options, ctx, formatter)
+            return
+        common = [each for each in options if not self.common.isdisjoint(each.opts)]
+        self._write_groups(common, ctx, formatter)
+        formatter.write_paragraph()
+        formatter.write_text(f"For all options: {ctx.command_path} --help-all")
+
+    def _write_groups(
+        self, options: Sequence[click.Option], ctx: click.Context, formatter: click.HelpFormatter
+    ) -> None:
         headings = {flag: heading for heading, flags in self.groups.items() for flag in flags.split()}
         others = "Other options" if headings else "Options"
         sections: dict[str, list[tuple[str, str]]] = {heading: [] for heading in (*self.groups, others)}
-        for option in self.get_params(ctx):
-            if isinstance(option, click.Option) and (record := option.get_help_record(ctx)):
+        for option in options:
+            if record := option.get_help_record(ctx):
                 heading = next((headings[flag] for flag in option.opts if flag in headings), others)
                 sections[heading].append((record[0], _RANGE.sub("", record[1])))
         for heading, records in sections.items():
@@ -51,3 +79,15 @@ def write_examples(examples: Sequence[str], formatter: click.HelpFormatter) -> N
     if examples:
         with formatter.section("Examples"):
             formatter.write("".join(f"  {example}\n" for example in examples))
+
+
+def _show_all(context: click.Context, option: click.Parameter, is_given: bool) -> None:
+    if is_given and not context.resilient_parsing:
+        context.meta[_WANTS_ALL] = True
+        click.echo(context.get_help())
+        context.exit()
+
+
+_HELP_ALL: Final = click.Option(
+    ["--help-all"], is_flag=True, is_eager=True, expose_value=False, callback=_show_all, help="Show all options."
+)

@@ -13,6 +13,7 @@ from splitbrain.checkers.models.catalogue import CHECKERS, MODELS
 from splitbrain.checkers.transactions.levels import MEANINGS
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import FAMILIES
+from splitbrain.nemesis.selection import KINDS as KINDS_OF_FAULTS
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import printable
@@ -67,6 +68,8 @@ def command(kind: str, system: str | None, runs_dir: Path) -> Output:
         items = bugs(loaded() if system is None else [(catalogue.canonical(system), catalogue.system(system))])
     elif kind == "systems":
         items = systems()
+    elif kind == "faults":
+        items = faults()
     elif system is not None:
         items = shown(workloads(catalogue.served(catalogue.system(system))))
     elif kind == "runs":
@@ -78,7 +81,7 @@ def command(kind: str, system: str | None, runs_dir: Path) -> Output:
 
 def names(kind: str) -> list[Document]:
     """Show the names of one kind with their summaries, and return them as items."""
-    tables = {each.__name__: each for each in (workloads, faults, models, levels, checkers)}
+    tables = {each.__name__: each for each in (workloads, models, levels, checkers)}
     rows = list(tables[kind]())
     if kind != "models":
         return shown(rows)
@@ -146,12 +149,17 @@ def workloads(chosen: Iterable[str] = catalogue.WORKLOADS) -> Iterable[Sequence[
     return ((name, catalogue.workload(name).summary) for name in chosen)
 
 
-def faults() -> Iterable[Sequence[str]]:
-    return (
-        *((family, about.does) for family, about in FAMILIES.items()),
-        *PATTERNS.items(),
-        ("swarm", "each run draws some of the faults that the system promises to survive"),
-    )
+def faults() -> list[Document]:
+    """Show the kinds of faults, then all other names, and return them as items."""
+    show([Line("Kinds of faults (--faults kill,partition)", "strong")])
+    items = shown(KINDS_OF_FAULTS.items())
+    others: dict[str, str] = {
+        "swarm": "the default: each run draws some of the faults that the system promises to survive",
+        **{str(family): about.does for family, about in FAMILIES.items() if family not in KINDS_OF_FAULTS},
+        **PATTERNS,
+    }
+    show([Line(""), Line("Further names, for exact choices and for plans", "strong")])
+    return items + shown(others.items())
 
 
 def models() -> Iterable[Sequence[str]]:

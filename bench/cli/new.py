@@ -26,7 +26,7 @@ class Kind:
 
 KINDS: Final = {
     "service": Kind(
-        "an asyncio store on three replicas, with the bug that the tutorial finds",
+        "an asyncio store on three replicas, with a bug",
         (
             "splitbrain run tested.py --faults partition --operations 20 --until-failure",
             "splitbrain explain",
@@ -36,14 +36,14 @@ KINDS: Final = {
     "server": Kind(
         "a server with three replicas, and a client that asks them",
         (
-            "splitbrain run registers.py --time 5s",
-            "splitbrain run registers.py --time 5s --workload tickets:workload",
+            "splitbrain run registers.py --time 10s",
+            "splitbrain run registers.py --time 10s --workload tickets:workload",
             PYTEST,
         ),
     ),
     "c": Kind(
         "one server in C, with the bug that the tutorial finds",
-        ("cc -g -pthread -o kvd kvd.c", "splitbrain run kv.py --world simulated --until-failure", "splitbrain explain"),
+        ("cc -g -pthread -o kvd kvd.c", "splitbrain run kv.py --until-failure", "splitbrain explain"),
     ),
     "compose": Kind(
         "an application in a compose file, with tests in shell",
@@ -56,8 +56,8 @@ KINDS: Final = {
     "maelstrom": Kind(
         "a program that speaks Maelstrom's protocol",
         (
-            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --time 10s',
-            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set',
+            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --world simulated',
+            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --world local --time 10s',
             PYTEST,
         ),
     ),

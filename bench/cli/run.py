@@ -25,7 +25,7 @@ from ..run import RunResult
 from . import completion
 from .common_options import draw_seed, runs_dir, shrinking
 from .explain import explain_run
-from .help import OF_TESTS, Command
+from .help import COMMON_OF_TESTS, OF_TESTS, Command
 from .jobs import jobs_option
 from .json_output import Document, Output, json_option, result_document, tally_document
 from .option_types import number
@@ -46,12 +46,13 @@ SEARCHED: Final = 1000
 @click.command(
     cls=Command,
     examples=(
-        "splitbrain run raft",
-        "splitbrain run raft --bug reads-locally --until-failure",
+        "splitbrain run registers.py --until-failure",
         "splitbrain run registers.py --seeds 100 --junit results.xml",
+        "splitbrain run raft --bug reads-locally --until-failure",
         "splitbrain run etcd --faults kill,partition --time 30s",
     ),
     groups=OF_TESTS,
+    common=COMMON_OF_TESTS,
 )
 @click.argument("system", shell_complete=completion.systems)
 @number(
@@ -133,7 +134,7 @@ def run_one(
     test: Test, runs: Path, drawn: str, budget: Budget, pcap: bool, keep_data: bool, shrink_seconds: float = 0.0
 ) -> RunResult:
     """Run a test, keep it, and show it."""
-    label = f"{test.system}, seed {test.seed}{drawn}"
+    label = f"{catalogue.declared_name(test.system)}, seed {test.seed}{drawn}"
     announce(f"running {label}")
     where = place(runs, CAMPAIGN, test)
     return run_and_show(
@@ -143,8 +144,8 @@ def run_one(
 
 def run_many(job: Job, series: Series, drawn: str) -> None:
     """Run a test with the seeds of the series, and keep the runs that do not pass."""
-    announce(f"running {job.test.system}, {series.seeds} seeds from {job.test.seed}{drawn}")
-    with reporter(job.test.system) as progress, suppress(KeyboardInterrupt):
+    announce(f"running {catalogue.declared_name(job.test.system)}, {series.seeds} seeds from {job.test.seed}{drawn}")
+    with reporter(catalogue.declared_name(job.test.system)) as progress, suppress(KeyboardInterrupt):
         Search(job, series, CAMPAIGN, progress).run()
     with PRESSES.held():
         series.close()

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import SplitbrainError
@@ -23,6 +24,13 @@ from .jobs import jobs
 from .simulator_hint import simulator_hint
 from .terminal import Reporter, announce, reporter, rows, show, shown_path
 from .verbosity import verbosity
+
+ADVICE: Final = {
+    "vacuous": "This run tested too little. Make `--faults none` pass, then try a longer --time or --timeout.",
+    "inert": "This run tested no fault. Try a longer --time, a higher --rate, or other --faults.",
+    "unknown": "This run has no verdict. If the check was too hard, try more --keys or fewer --clients.",
+}
+"""The next step for the user after a run that neither passed nor failed."""
 
 
 def run_and_show(
@@ -164,7 +172,7 @@ def _losses(result: RunResult) -> list[Line]:
 
 
 def _files(result: RunResult) -> list[Line]:
-    """The lines that name the files of a run."""
+    """The lines that name the files of a run, and the next steps."""
     if result.directory is None:
         return []
     history = shown_path(result.directory / HISTORY)
@@ -180,4 +188,5 @@ def _files(result: RunResult) -> list[Line]:
         beside.append(("Logs", LOGS))
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
     events = [*explain_hint(result.record, result.directory), *simulator_hint(result.test, result.record)]
-    return [*events, Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"), *more]
+    advice = [Line(ADVICE[result.grade])] if result.grade in ADVICE else []
+    return [*advice, *events, Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"), *more]

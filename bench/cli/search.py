@@ -17,6 +17,7 @@ from ..campaign.loop import work_off
 from ..campaign.plan import Plan
 from ..campaign.pool import Pool
 from ..campaign.row import Row
+from ..definition import catalogue
 from ..definition.catalogue import SYSTEMS
 from ..directories.directory import place
 from ..driving.preparation import provenance_of
@@ -134,5 +135,6 @@ class Search:
         """Whether another seed may begin. Raises KeyboardInterrupt for a Ctrl-C that was held back."""
         PRESSES.hear()
         test, series = self._first.test, self._series
-        self._progress.label = f"{test.system}, seed {test.seed + series.count} ({series.count + 1} of {series.seeds})"
+        name = catalogue.declared_name(test.system)
+        self._progress.label = f"{name}, seed {test.seed + series.count} ({series.count + 1} of {series.seeds})"
         return not self._here.interrupted and not series.has_failed

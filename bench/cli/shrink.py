@@ -15,6 +15,7 @@ from splitbrain.reports.words import counted
 from splitbrain.support import output_file
 from splitbrain.support.units import SECOND
 
+from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan
 from ..driving.driver import Progress
@@ -74,7 +75,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
             raise UsageError(f"--emit-test: {shown_path(path)} was a run in real time, which no test can repeat")
         return _history(path, test, runs_dir, budget)
     plan = read_plan(path)
-    with reporter(f"shrinking {test.system}, seed {test.seed}") as progress:
+    with reporter(f"shrinking {catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         announced: set[str] = set()
 
         def tell(result: RunResult) -> None:

@@ -45,7 +45,7 @@ CAMPAIGN = "versions"
     metavar="[LABEL=]PATH",
     help="A version to try, as in 3.5=/opt/etcd-3.5/etcd; repeatable.",
 )
-@click.option("--program", metavar="NAME", help="Which program to replace, if the database has several.")
+@click.option("--program", metavar="NAME", help="Which program to replace, if a server has several.")
 @number("--runs", default=20, help="Number of runs with each version.")
 @budget
 @runs_dir
@@ -97,7 +97,7 @@ def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, T
     database = resolve(test)[0].database
     if database is None or not kind_of_test(test).abilities(test).local or not (programs := programs_of(database)):
         raise UsageError(
-            f"{test.system} is not a database that Splitbrain starts on this machine: use `splitbrain replay`"
+            f"{test.system} has no real servers that Splitbrain starts on this machine: use `splitbrain replay`"
         )
     if test.upgrade:
         raise UsageError("the run has two versions already: use `splitbrain run` with another --upgrade OLD:NEW")

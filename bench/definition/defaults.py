@@ -42,13 +42,15 @@ def defaults_of(system: str, workload: str | None = None, world: str | None = No
     """
     with suppress(SplitbrainError):
         tested = catalogue.system(system, world, workload)
+        if world is None and tested.world == "simulated":
+            world = tested.world
         if world not in (None, "simulated") and tested.processes is not None:
             tested = tested.processes
-        foreign = bool(tested.database or tested.program)
+        usual_world = tested.world or ("local" if tested.database or tested.program else GENERAL["world"])
         return {
             **GENERAL,
             "workload": tested.workloads[0] if tested.workloads else None,
-            "world": RUNNING if tested.cluster else "local" if foreign else GENERAL["world"],
+            "world": RUNNING if tested.cluster else usual_world,
             "network": _network(tested.database, world) if tested.database else GENERAL["network"],
             "servers": tested.servers,
             **(REAL_TIME if world not in (None, "simulated") else {}),

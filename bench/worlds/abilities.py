@@ -59,7 +59,7 @@ def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool
     if test.network not in able.networks:
         raise UsageError(f"--network {test.network} is for --world local: the {test.world} world has its own")
     if test.upgrade and not (able.database and able.local):
-        raise UsageError("--upgrade is for databases that Splitbrain starts on this machine: leave it out")
+        raise UsageError("--upgrade is for real servers that Splitbrain starts on this machine: leave it out")
     if capture and not able.traced and not (able.local and test.network in CAPTURING):
         raise UsageError(f"--pcap: {able.name} has no packets: use --world local --network {' or '.join(CAPTURING)}")
 
@@ -86,12 +86,12 @@ def require_families(able: Abilities, test: Test, families: Collection[str]) -> 
             f"faults: {able.name} cannot hold data: use --world local with --network namespaces or proxies"
         )
     if "members" in families and not (able.database and able.local):
-        raise UsageError("faults: members is for databases that Splitbrain starts on this machine: leave it out")
+        raise UsageError("faults: members is for real servers that Splitbrain starts on this machine: leave it out")
     if "upgrade" in families and not test.upgrade:
         raise UsageError("faults: upgrade needs two versions: give --upgrade OLD:NEW")
     disks = [family for family in (*DISKS, "power", "corruption") if family in families]
     if disks and not able.database:
-        raise UsageError(f"faults: {', '.join(disks)} is for databases: use families of disk.* here")
+        raise UsageError(f"faults: {', '.join(disks)} is for real servers: use families of disk.* here")
 
 
 def require_not_lacking(able: Abilities, names: Collection[str]) -> None:

@@ -39,8 +39,9 @@ def external(
     servers: int = 3,
     defaults: Mapping[str, int] = MappingProxyType({}),
     isolation: str | Mapping[str, str] = System.isolation,
+    world: str = "local",
 ) -> System:
-    """Declare a database, or any other server with an adapter, as a system under test.
+    """Declare a server with an adapter as a system under test.
 
     The servers are named n1, n2, and so on, or after their groups. `external` raises UsageError if the adapter's
     `groups`, `checks`, `refused` or `unknown` are malformed.
@@ -62,7 +63,10 @@ def external(
         defaults: Other defaults for `time` (30 s), `operations`, `rate` (300), `timeout` (2 s), `clients` (6) and
             `keys` (5). Times are nanoseconds.
         isolation: The isolation level that transactions must have, or a level for each value of the option `isolation`.
+        world: Where the servers run without `--world`: "simulated", or "local" for real time.
     """
+    if world not in ("simulated", "local"):
+        raise UsageError(f'external() was given world={world!r:.80}: give "simulated" or "local"')
     _require_sense(database)
     if changes_members(database) and not tolerance.members:
         tolerance = replace(tolerance, members=one_of_many)
@@ -93,6 +97,7 @@ def external(
         options=options,
         isolation=isolation,
         defaults={**DEFAULTS, **defaults},
+        world=world,
     )
 
 

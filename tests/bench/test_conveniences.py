@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import runpy
 import shlex
 import sys
@@ -43,7 +44,36 @@ def test_help_has_groups_and_examples(printed):
     text = printed(0, "help run")
     assert text.index("Examples:") < text.index("Faults:") < text.index("--faults NAMES") < text.index("Output:")
     assert "x>=" not in text
-    assert all(f"\n  {name} " in printed(0, "help") for name in COMMANDS)
+
+
+def test_help_describes_ten_commands_and_names_the_others(printed):
+    text = printed(0, "help")
+    described = [name for name in COMMANDS if f"\n  {name} " in text]
+    assert len(described) == 10
+    assert set(COMMANDS) - set(described) <= set(re.findall(r"[\w-]+", text.partition("Other commands:")[2]))
+
+
+@pytest.mark.parametrize("command", ["run", "campaign"])
+def test_help_has_the_common_options_and_leads_to_all(printed, command):
+    def flags(text):
+        return set(re.findall(r"^  (?:-\w, )?(--[\w-]+)", text, re.MULTILINE))
+
+    brief, whole = printed(0, f"{command} --help"), printed(0, f"{command} --help-all")
+    assert 10 < len(flags(brief)) <= 16
+    assert f"{command} --help-all" in brief
+    assert flags(brief) | {"--rate", "--pcap"} <= flags(whole)
+
+
+def test_the_list_of_faults_begins_with_the_seven_kinds(printed):
+    names = [line.split()[0] for line in printed(0, "list faults").splitlines()[1:8]]
+    assert names == ["partition", "kill", "power", "pause", "clock", "disk", "network"]
+
+
+def test_a_run_that_proves_nothing_says_what_to_do(printed):
+    Path("late.json").write_text('[{"family": "kill", "on": "s1", "at": "9s", "lasts": "1s"}]')
+    text = printed(2, "run raft --faults late.json --operations 5 --seed 1")
+    assert "INERT" in text
+    assert "This run tested no fault. Try" in text
 
 
 def test_the_examples_in_the_help_are_accepted():

@@ -148,7 +148,7 @@ def test_the_guide_has_real_options_and_replaces_nothing(capsys: pytest.CaptureF
     assert main.run(["skill", "skills/splitbrain"]) == 0
     guide = Path("skills/splitbrain/SKILL.md")
     for name, rest in re.findall(r"^splitbrain (\w+)(.*)", guide.read_text(), re.MULTILINE):
-        assert main.run([name, "--help"]) == 0
+        assert main.run([name, "--help-all" if name in ("run", "campaign") else "--help"]) == 0
         assert set(re.findall(r"--[\w-]+", rest)) <= set(re.findall(r"--[\w-]+", capsys.readouterr().out))
     guide.write_text("mine")
     assert main.run(["skill", "skills/splitbrain"]) == 254

@@ -17,7 +17,7 @@ from splitbrain.nemesis.handwritten import AMOUNTS
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.resolve import resolve
 from splitbrain.nemesis.schedule import LONGER, OVERTIME, SECTION, plan
-from splitbrain.nemesis.selection import DEMANDS, allowed, limit
+from splitbrain.nemesis.selection import DEMANDS, allowed, limit, parse
 from splitbrain.systems.system import FaultModel, Tolerance, everyone, minority, one_or_minority
 
 MILLISECOND, SECOND = 1_000_000, 1_000_000_000
@@ -324,3 +324,10 @@ def test_hardly_any_run_is_inert() -> None:
         effects = [done for fault in faults if (done := effect(fault, 2 * SECOND, source)) is not None]
         silent += inert(faults, effects)
     assert silent < 0.01 * 2000
+
+
+def test_a_kind_of_faults_means_the_families_that_suit_the_system() -> None:
+    assert {name.partition(".")[0] for name in parse("network", MODEL)} == {"messages"}
+    assert {name.partition(".")[0] for name in parse("disk", EVERYTHING)} == {"disk"}
+    real = replace(MODEL, foreign=True)
+    assert set(parse("network", real)) == {"packets.loss", "packets.delay", "packets.reset"}

@@ -12,6 +12,7 @@ TEST = Test(
     system="maelstrom",
     binaries=(("node", NODE),),
     workload="g_set",
+    world="simulated",
     faults="partition",
     seed=1,
     time=5 * SECOND,

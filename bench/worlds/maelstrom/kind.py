@@ -27,7 +27,8 @@ NO_DAMAGE: Final[dict[str, str]] = dict.fromkeys(
     "the bench cannot damage the files of a Maelstrom program in real time; use kill with --world simulated",
 )
 NO_POWER: Final[dict[str, str]] = dict.fromkeys(
-    (*DISKS, "power"), "this is for databases; a kill of a simulated Maelstrom program loses its unsynced writes"
+    (*DISKS, "power"),
+    "this is for servers with an adapter; a kill of a simulated Maelstrom program loses its unsynced writes",
 )
 LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "pn_counter")
 """The workloads that each node must serve by itself, so that there is no failover to wait for."""

@@ -18,7 +18,7 @@ from ...crash import out_of_files
 
 REST: Final = 0.05
 """Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
-ADVICE: Final = "clients are processes; if they need the bench's memory, set `shares_memory = True` in the database"
+ADVICE: Final = "clients are processes; if they need the bench's memory, set `shares_memory = True` in the adapter"
 
 
 class Connector(Protocol):
