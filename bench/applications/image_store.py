@@ -127,23 +127,28 @@ def _unpacked(path: Path, digest: str, is_only: bool = False) -> Path:
 
 
 @lru_cache
-def _in_engine(name: str, search_path: str | None, host: str | None) -> tuple[str, str] | None:
-    """The engine that has the image, and the image's id. Each is asked once, so that all seeds get the same image."""
-    for engine in filter(None, (shutil.which(each, path=search_path) for each in ("docker", "podman"))):
+def _in_engine(name: str, search_path: str | None, host: str | None) -> tuple[Sequence[str], str] | None:
+    """The command of the engine that has the image, and the image's id. `host` is the value of DOCKER_HOST.
+
+    Each engine is asked once, so that all seeds get the same image.
+    """
+    options = {"docker": (), "podman": ("--url", host) if host else ()}  # Podman does not read the variable.
+    programs = {each: shutil.which(each, path=search_path) for each in options}
+    for engine in [(program, *options[each]) for each, program in programs.items() if program]:
         with suppress(UsageError):
-            answer = output_of((engine, "image", "inspect", "--format={{.Id}}", "--", name)).decode()
+            answer = output_of((*engine, "image", "inspect", "--format={{.Id}}", "--", name)).decode()
             if found := re.search(r"[0-9a-f]{64}", answer):
                 return engine, found[0]
     return None
 
 
-def _saved(engine: str, digest: str) -> Path:
+def _saved(engine: Sequence[str], digest: str) -> Path:
     if (_cache() / digest).exists():
         return _cache() / digest
     with TemporaryDirectory(dir=_cache()) as temporary:
         path = Path(temporary, "image.tar")
         with path.open("wb") as file:  # A confined engine, such as a snap, cannot open files in the cache.
-            saved = subprocess.run((engine, "save", digest), stdout=file, stderr=subprocess.PIPE, text=True)
+            saved = subprocess.run((*engine, "save", digest), stdout=file, stderr=subprocess.PIPE, text=True)
         if saved.returncode:
             raise UsageError(saved.stderr)
         return _unpacked(path, digest, is_only=True)
