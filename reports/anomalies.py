@@ -9,12 +9,14 @@ from typing import Final
 MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     "stale read": (
         "A read returned an old value, although a newer write had been acknowledged before the read began.",
-        "reads answered by a replica that lags behind, or by an old leader that does not know it was replaced",
+        "reads answered by a replica that lags behind or has lost data, "
+        "or by an old leader that does not know it was replaced",
     ),
     "lost write": (
         "A write that was acknowledged or read is gone: the last read misses it, or later writes "
         "build on the value before it.",
-        "an answer before the change is on disk or on a majority, followed by a kill or a change of leader",
+        "an answer before the change is on disk or on a majority, a new leader that lacks the change, "
+        "or a recovery that drops it",
     ),
     "stale read or lost write": (
         "A read misses an acknowledged change. The run was stopped before later reads could show whether it is gone.",
