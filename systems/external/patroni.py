@@ -8,7 +8,7 @@ from typing import Any
 
 from splitbrain.support.units import SECOND
 
-from ..database import Connection, Database, Program, Site
+from ..database import SERVER, Connection, Database, Group, Program, Site
 from .commands import unprivileged
 from .declare import external
 from .drivers import DRIVER
@@ -28,6 +28,8 @@ class Patroni(Database):
     """Servers of PostgreSQL, each with a Patroni and a member of etcd beside it."""
 
     ports = (PORT, REST, *Etcd.ports)
+    # Patroni ends if it loses etcd during its start. Debian's systemd unit has the same policy.
+    groups = {SERVER: Group(restart="on-failure")}
     programs = {
         **Etcd.programs,
         "postgres": program("postgres"),
