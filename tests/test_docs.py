@@ -29,6 +29,7 @@ LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
 PAGES = sorted((ROOT / "docs").rglob("*.md"))
 READMES = (path for layer in LAYERS for path in (ROOT / layer).rglob("*.md") if "templates" not in path.parts)
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *ROOT.glob("benchmarks/*.md"), *READMES, *PAGES])
+FINDINGS = ROOT / "benchmarks" / "findings"
 
 
 def test_the_map_of_the_architecture_names_every_folder() -> None:
@@ -119,6 +120,12 @@ def test_the_examples_of_checks_in_python_run(
 def test_the_index_names_every_page_of_the_manual() -> None:
     index = ROOT / "docs/index.md"
     assert {index, *(index.parent / page for page in re.findall(r"\]\(([^)#:]+)\)", index.read_text()))} == {*PAGES}
+
+
+def test_the_table_of_findings_names_each_folder_with_a_report_and_a_script() -> None:
+    named = re.findall(r"`([\w-]+)` \|$", (ROOT / "docs/explanation/findings.md").read_text(), re.MULTILINE)
+    for file in ("README.md", "repeat.py"):
+        assert sorted(path.parent.name for path in FINDINGS.glob(f"*/{file}")) == sorted(named)
 
 
 def test_the_readme_is_short() -> None:

@@ -1,12 +1,17 @@
-"""In MinIO, an overwrite that fails deletes the old object from other servers. Two such failures lose the object."""
+"""In MinIO, an overwrite that fails deletes the old object from other servers. Two such failures lose the object.
+
+The optional argument is the address of the servers. In a container, MinIO does not accept the default, 127.0.0.1.
+"""
 
 import shlex
 import subprocess
+import sys
 import time
 from pathlib import Path
 
 from harness import HOST, Server, free_port, repeat, until
 
+ADDRESS = sys.argv[1] if sys.argv[1:] else HOST
 PORTS = {name: free_port() for name in "abcd"}
 LOGIN = {"MINIO_ROOT_USER": "tester", "MINIO_ROOT_PASSWORD": "password"}
 SETTINGS = {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "on"}  # The last one accepts the root disk.
@@ -16,16 +21,17 @@ def ask(at, method, path, body=""):
     """The status, and the body."""
     login = "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", ":".join(LOGIN.values()), "--noproxy", "*"
     request = "-X", method, "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-d", body, "-w", "%{http_code}"
-    answer = subprocess.getoutput(shlex.join(["curl", "-s", *login, *request, f"http://{HOST}:{PORTS[at]}/{path}"]))
+    url = f"http://{ADDRESS}:{PORTS[at]}/{path}"
+    answer = subprocess.getoutput(shlex.join(["curl", "-s", *login, *request, url]))
     return answer[-3:], answer[:-3]
 
 
 def steps(folder):
-    drives = [f"http://{HOST}:{port}{folder / name}" for name, port in PORTS.items()]
+    drives = [f"http://{ADDRESS}:{port}{folder / name}" for name, port in PORTS.items()]
     shards = {name: folder / name / "bucket" / "key" / "xl.meta" for name in PORTS}
     servers = {}
     for name, port in PORTS.items():
-        command = "minio", "server", "--address", f"{HOST}:{port}", "--certs-dir", folder / "certs", *drives
+        command = "minio", "server", "--address", f"{ADDRESS}:{port}", "--certs-dir", folder / "certs", *drives
         servers[name] = Server(folder / name, *command, environment=LOGIN | SETTINGS).start()
     until(lambda: all(ask(name, "GET", "")[0] == "200" for name in PORTS))
     ask("a", "PUT", "bucket")
