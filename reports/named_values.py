@@ -25,7 +25,7 @@ def named_by(text: str, operations: Sequence[Operation]) -> dict[str, list[Opera
     """The values that the text names, in its order. Each has the few operations whose key, input or output it is."""
     having: defaultdict[str, dict[int, Operation]] = defaultdict(dict)
     for each in operations:
-        for value in _atoms((each.key, each.input)):
+        for value in atoms((each.key, each.input)):
             having[value][each.index] = each
     asked = set(having)
     for each in operations:
@@ -42,9 +42,10 @@ def words_of(text: str) -> Iterator[str]:
             yield numbered[1]
 
 
-def _atoms(value: Value) -> Iterator[str]:
+def atoms(value: Value) -> Iterator[str]:
+    """The numbers and texts in a value, as texts."""
     if isinstance(value, tuple):
         for part in value:
-            yield from _atoms(part)
+            yield from atoms(part)
     elif isinstance(value, int | str) and not isinstance(value, bool):
         yield str(value)

@@ -3,65 +3,72 @@
 They propose tests as the steps of `steps.py` do, but they are given the run, with its evidence and its faults' times.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace as changed
 from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.fault import Fault, Trigger
-from splitbrain.reports.named_values import named_by
-from splitbrain.reports.story.suspects import named_operations
 from splitbrain.support.units import MILLISECOND
 
-from ..definition.generators import Request
 from ..definition.test import Test
 from ..run import RunResult
+from .clues import clues_of, operations_of_requests, suspects
 from .steps import Proposals, earlier_end, fewer, whole
 
 LEAD: Final = 200 * MILLISECOND
 """For how long before its first fault an excerpt has requests. They open connections, and write the first values."""
+MOST: Final = 0.75
+"""A guess that keeps a larger share of the requests is not worth a trial."""
 
 
-def excerpts(result: RunResult, test: Test) -> Iterator[Test]:
-    """The test up to the end of the run's evidence: from the last calm moment before it, and then from the start.
+def late_excerpt(result: RunResult, test: Test) -> Iterator[Test]:
+    """The test from the last calm moment before its failure, if that saves enough time. `test` repeats the run.
 
-    `test` repeats the run. There is no excerpt if the violation has no evidence, or shows only after the heal.
+    The excerpt has a fault, if the run had one until then. It begins when the run first served a client.
     """
-    evidence, record = _evidence(result), result.record
-    last = max((each.completed or each.invoked for each in evidence), default=None)
-    if last is None or (record.healed_at is not None and last >= record.healed_at):
-        return
-    begin = min(each.invoked for each in evidence) - LEAD
-    for start, stop in sorted(_spans(result).values(), reverse=True):
+    clues = clues_of(result)
+    spans = sorted((span for span in clues.spans.values() if span[0] <= clues.end), reverse=True)
+    begin = min(clues.begin, spans[0][0] if spans else clues.begin) - LEAD
+    for start, stop in spans:
         if start - LEAD < begin <= stop:
             begin = start - LEAD
-    end = last + MILLISECOND - record.started_at
-    if begin > record.started_at:
-        yield _excerpt(result, test, begin - record.started_at, end)
-    yield _excerpt(result, test, 0, end)
+    began = result.record.started_at
+    served = min((each.invoked for each in result.history.operations if each.outcome == "ok"), default=began)
+    if begin - served > max(LEAD, (min(clues.end, began + test.time) - began) // 4):
+        yield from _excerpt(result, test, begin - began, served - began)
+
+
+def early_excerpt(result: RunResult, test: Test) -> Iterator[Test]:
+    """The test up to its failure, if that saves enough time. `test` repeats the run."""
+    if clues_of(result).end - result.record.started_at < test.time - LEAD:
+        yield from _excerpt(result, test, 0, 0)
+
+
+def searched_end(result: RunResult) -> Proposals:
+    """If nothing says when the failure came about, the end of the test is searched for."""
+    clues = clues_of(result)
+    if not clues.evidence and clues.end - result.record.started_at >= result.test.time:
+        yield from earlier_end(result.test)
 
 
 def shorter_run(result: RunResult) -> Proposals:
-    """Only the time of the evidence is left. Without evidence, the end is searched for."""
-    proposals = list(excerpts(result, result.test))
-    if not proposals:
-        yield from earlier_end(result.test)
-    for proposal in proposals:
-        if _count(proposal) == _count(result.test) and proposal.time > result.test.time - LEAD:
-            return
+    """Only the time of the failure is left."""
+    test = _on_time(result)
+    for proposal in chain(late_excerpt(result, test), early_excerpt(result, test)):
         if (yield proposal):
             return
 
 
 def plain_faults(result: RunResult) -> Proposals:
     """Faults begin and end at the times at which they did. Then none waits for another, and each can be left out."""
-    test, spans = result.test, _spans(result)
+    test, spans = result.test, clues_of(result).spans
 
     def plain(fault: Fault) -> Fault:
-        if fault.unit not in spans or fault.after_heal or _waits_for_disk(fault):
+        is_plain = isinstance(fault.at, int) and fault.until is None
+        if is_plain or fault.unit not in spans or fault.after_heal or _waits_for_disk(fault):
             return fault
         start, stop = spans[fault.unit]
         return replace(_at_its_start(result, fault), lasts=max(1, stop - start), until=None)
@@ -71,30 +78,50 @@ def plain_faults(result: RunResult) -> Proposals:
         yield replace(test, schedule=schedule)
 
 
+def faults_near_failure(result: RunResult) -> Proposals:
+    """Only the aimed faults at the failure's place stay, or else the faults that were active while it came about."""
+    test, clues = result.test, clues_of(result)
+    active = [unit for unit, (start, stop) in clues.spans.items() if start <= clues.end and stop >= clues.begin]
+    for units in (clues.aimed[-1:], clues.aimed[-2:], active):
+        schedule = whole(tuple(each for each in test.schedule if each.unit in units or each.after_heal))
+        if 0 < len(schedule) < len(test.schedule) and (yield replace(test, schedule=schedule)):
+            return
+
+
 def requests_near_evidence(result: RunResult) -> Proposals:
-    """The requests of the evidence stay, and as few others as possible.
+    """The requests of the evidence stay. More and more of the others join them, until the test fails."""
+    test, kept = _on_time(result), set[int]()
+    for places in suspects(result):
+        kept |= places
+        if 0 < len(kept) <= MOST * len(test.requests) and (yield _with_only(test, kept)):
+            return
 
-    The best guess for the others are those that were open when a fault began: the fault has caught their messages.
-    """
-    test, starts = result.test, [start for start, _ in _spans(result).values()]
-    operations = _operations_of_requests(result)
-    indexes = {each.index for each in _evidence(result) or _named_by_check(result)}
-    evidence = {place for place, each in operations.items() if each.index in indexes}
-    evidence |= {place for place, each in enumerate(test.requests) if each.at is None}
 
-    def with_others(places: Collection[int]) -> Test | None:
-        kept = sorted({*evidence, *places})
-        return replace(test, requests=tuple(test.requests[place] for place in kept)) if kept else None
-
-    others = tuple(place for place in range(len(test.requests)) if place not in evidence)
-    caught = tuple(place for place in others if place in operations and _is_open(operations[place], starts))
-    for guess in ((), caught):
-        proposal = with_others(guess)
-        if len(guess) < len(others) and proposal is not None and (yield proposal):
-            others = guess
-            break
+def fewer_other_requests(result: RunResult) -> Proposals:
+    """The requests of the evidence stay, and as few of the others as possible. The least suspect ones go first."""
+    test, (evidence, *groups) = _on_time(result), suspects(result)
+    ranked = dict.fromkeys(chain(*map(sorted, groups), range(len(test.requests))))
+    others = tuple(place for place in ranked if place not in evidence)
     if others:
-        yield from fewer(others, with_others)
+        yield from fewer(others, lambda left: _with_only(test, {*evidence, *left}) if evidence or left else None)
+
+
+def without_each_request(result: RunResult) -> Proposals:
+    """One request is left out. It may be one of the evidence, if another request can show the failure too."""
+    test = _on_time(result)
+    kept = set(range(len(test.requests)))
+    for gone in sorted(kept, reverse=True):
+        if len(kept) > 1 and (yield _with_only(test, kept - {gone})):
+            kept.remove(gone)
+
+
+def without_each_fault(result: RunResult) -> Proposals:
+    """One fault is left out, with those that follow it."""
+    test = result.test
+    for gone in reversed(test.schedule):
+        proposal = replace(test, schedule=whole(tuple(each for each in test.schedule if each.unit != gone.unit)))
+        if gone in test.schedule and (yield proposal):
+            test = proposal
 
 
 def clients_of_same_servers(result: RunResult) -> Proposals:
@@ -110,25 +137,48 @@ def clients_of_same_servers(result: RunResult) -> Proposals:
         yield proposal
 
 
-def _excerpt(result: RunResult, test: Test, begin: int, end: int) -> Test:
-    """The requests and faults that began between two times of the test (nanoseconds). The first becomes the time 0."""
-    began = result.record.started_at
-    units = {unit for unit, (start, _) in _spans(result).items() if begin <= start - began < end}
+def _on_time(result: RunResult) -> Test:
+    """The test with each request at the time at which it was made.
+
+    A request waits while its client is busy. Without the requests before it, it would come too early.
+    """
+    requests = list(result.test.requests)
+    for place, operation in operations_of_requests(result, result.test).items():
+        if requests[place].at is not None:
+            made = result.timing.requested.get(operation.index, operation.invoked)
+            requests[place] = changed(requests[place], at=made - result.record.started_at)
+    return replace(result.test, requests=tuple(requests))
+
+
+def _with_only(test: Test, places: set[int]) -> Test:
+    return replace(test, requests=tuple(test.requests[place] for place in sorted(places)))
+
+
+def _excerpt(result: RunResult, test: Test, begin: int, to: int) -> Iterator[Test]:
+    """The requests and faults from the time `begin` of the test until its failure, moved `to` an earlier time."""
+    clues, began, by = clues_of(result), result.record.started_at, begin - to
+    end = min(test.time, clues.end + MILLISECOND - began)
+    units = {unit for unit, (start, _) in clues.spans.items() if begin <= start - began < end}
 
     def moved(fault: Fault) -> Fault:
+        if fault.after_heal:
+            return fault
         if fault.until is not None and fault.until.follows not in (None, *units):
             fault = replace(fault, until=None)
         at = fault.at
         if isinstance(at, Trigger) and (at.follows in units or (at.follows is None and at.after >= begin)):
-            return replace(fault, at=replace(at, after=max(0, at.after - begin)))
+            return replace(fault, at=replace(at, after=max(0, at.after - by)))
+        if isinstance(at, Trigger) and _waits_for_disk(fault):
+            return replace(fault, at=replace(at, after=to, follows=None))
         timed = _at_its_start(result, fault)
-        return replace(timed, at=timed.begins - begin)
+        return replace(timed, at=timed.begins - by)
 
-    schedule = whole(tuple(moved(fault) for fault in test.schedule if fault.unit in units))
-    requests = (
-        changed(each, at=each.at - begin) for each in test.requests if each.at is not None and begin <= each.at < end
-    )
-    return replace(test, time=end - begin, requests=tuple(requests), schedule=schedule)
+    is_late = end == test.time  # The failure may need what follows the heal.
+    kept = (fault for fault in test.schedule if fault.unit in units or (is_late and fault.after_heal))
+    timed = (changed(each, at=each.at - by) for each in test.requests if each.at is not None and begin <= each.at < end)
+    requests = (*timed, *(each for each in test.requests if is_late and each.at is None))
+    if requests:
+        yield replace(test, time=end - by, requests=requests, schedule=whole(tuple(map(moved, kept))))
 
 
 def _at_its_start(result: RunResult, fault: Fault) -> Fault:
@@ -141,50 +191,3 @@ def _at_its_start(result: RunResult, fault: Fault) -> Fault:
 def _waits_for_disk(fault: Fault) -> bool:
     """Whether it must fall between two calls of a server. A time would not hit that place in another run."""
     return isinstance(fault.at, Trigger) and fault.at.moment in ("point", "writes", "sync_start", "sync_done")
-
-
-def _spans(result: RunResult) -> dict[int, tuple[int, int]]:
-    """When each fault began and ended, by its unit."""
-    record = result.record
-    return {
-        each.unit: (each.started, record.ended_at if each.stopped is None else each.stopped)
-        for each in record.effects
-        if each.started is not None
-    }
-
-
-def _evidence(result: RunResult) -> Sequence[Operation]:
-    """The operations that show the first violation. There are none for a crash or a broken invariant."""
-    if result.record.findings or result.grade == "crashed":
-        return ()
-    proofs = (evidence for verdict in result.verdicts for evidence in verdict.evidence)
-    first = next(chain(proofs, named_operations(result.verdicts, result.history)), None)
-    return () if first is None else first.operations
-
-
-def _named_by_check(result: RunResult) -> Sequence[Operation]:
-    """The operations of the first value that a failed check names."""
-    outputs = " ".join(each.sentence for each in result.record.findings if each.is_check)
-    return next(iter(named_by(outputs, result.history.operations).values()), ())
-
-
-def _operations_of_requests(result: RunResult) -> dict[int, Operation]:
-    """The operation of each request that has a time, by the request's place in the test. A client keeps their order."""
-    test = result.test
-    timed: list[tuple[int, Request]] = [each for each in enumerate(test.requests) if each[1].at is not None]
-    timed.sort(key=lambda each: each[1].at or 0)
-    found: dict[int, Operation] = {}
-    for thread in range(test.clients):
-        places = (place for place, request in timed if request.thread == thread)
-        operations = (each for each in result.history.operations if each.process % test.clients == thread)
-        found.update(zip(places, operations, strict=False))
-    return found
-
-
-def _is_open(operation: Operation, moments: Sequence[int]) -> bool:
-    """Whether its client waited for it at one of these moments."""
-    return any(operation.invoked <= moment <= (operation.completed or moment) for moment in moments)
-
-
-def _count(test: Test) -> int:
-    return len(test.requests) + len(test.schedule)

@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 from copy import copy
 from dataclasses import dataclass
 from functools import partial
-from itertools import chain, islice, tee
+from itertools import chain, tee
 from typing import Final
 
 from msgspec.structs import replace
@@ -16,7 +16,20 @@ from ..driving.preparation import deploy, resolve
 from ..run import RunResult
 from ..worlds.choice import kind_of_test
 from ..worlds.simulated.programs import Programs
-from .cuts import clients_of_same_servers, excerpts, plain_faults, requests_near_evidence, shorter_run
+from .clues import has_evidence
+from .cuts import (
+    clients_of_same_servers,
+    early_excerpt,
+    faults_near_failure,
+    fewer_other_requests,
+    late_excerpt,
+    plain_faults,
+    requests_near_evidence,
+    searched_end,
+    shorter_run,
+    without_each_fault,
+    without_each_request,
+)
 from .recorded import chosen
 from .steps import (
     FINE,
@@ -27,7 +40,6 @@ from .steps import (
     around,
     earlier_end,
     fewer_faults,
-    fewer_requests,
     later_begin,
     much_fewer_faults,
     numbered_faults,
@@ -116,6 +128,17 @@ class Search:
         for step in steps:
             self.take(_of_test(step), noise)
 
+    def repeat(self, *steps: Callable[[RunResult], Proposals]) -> None:
+        """Take these steps again and again, until the test gets no smaller."""
+        size = None
+        while self.result is not None and size != (size := _size(self.result.test)):
+            self.take_each(*steps)
+
+    def take_each(self, *steps: Callable[[RunResult], Proposals]) -> None:
+        """Take these steps once, without other seeds."""
+        for step in steps:
+            self.take(step, 0)
+
     def take(self, step: Callable[[RunResult], Proposals], noise: int) -> None:
         """Try the proposals of one step for the smallest run so far."""
         if self.result is None:
@@ -203,7 +226,10 @@ def shrink(
                 _in_rounds(search, result, _rounds_of_a_service(result) if is_service else ROUNDS)
             search.left, search.out_of_time, test = POLISH * cost, over, None
             while search.result is not None and test != (test := search.result.test):
-                search.improve((fewer_faults,), 0)
+                if is_costly:
+                    search.take(without_each_fault, 0)
+                else:
+                    search.improve((fewer_faults,), 0)
         except KeyboardInterrupt:
             return Shrunk(search.result, search.runs, True)
     return Shrunk(search.result, search.runs, search.interrupted, minimal=test is not None and not search.over)
@@ -251,16 +277,25 @@ def _in_few_trials(search: Search, result: RunResult) -> None:
 
     Another seed elects another leader, and so it seldom helps once few clients are left.
     """
-    cut = [each for whole in islice(chosen(result), 1) for each in excerpts(result, whole)]
-    attempts = (cut[:-1], OTHER_SEEDS), (chain(cut, chosen(result)), 0), (chosen(result), OTHER_SEEDS)
-    if not any(search.first(tests, noise) for tests, noise in attempts):
+    if not any(search.first(tests, noise) for tests, noise in _first_attempts(result)):
         return
-    size = None
-    while search.result is not None and size != (size := _size(search.result.test)) and not search.over:
-        for step in (shorter_run, plain_faults, _of_test(much_fewer_faults), requests_near_evidence):
-            search.take(step, 0)
-    for step in (_of_test(fewer_requests), clients_of_same_servers, _of_test(simpler_values)):
-        search.take(step, 0)
+    search.take_each(faults_near_failure, plain_faults, searched_end)
+    search.repeat(shorter_run, requests_near_evidence)
+    search.repeat(_of_test(much_fewer_faults), fewer_other_requests, shorter_run)
+    search.take_each(without_each_request, clients_of_same_servers, _of_test(simpler_values))
+
+
+def _first_attempts(result: RunResult) -> Iterator[tuple[Sequence[Test], int]]:
+    """Tests that may repeat the failure of a costly run, the cheapest first, and how many other seeds each gets."""
+    wholes = list(chosen(result))
+    if whole := next((test for test in wholes if has_evidence(result, test)), None):
+        early = list(early_excerpt(result, whole))
+        for late in late_excerpt(result, whole):
+            # Together, its trials cost no more than one trial from the start.
+            yield [late], min(OTHER_SEEDS, len((*early, whole)[0].requests) // len(late.requests) - 1)
+        yield early, 0
+    yield wholes, 0
+    yield wholes, OTHER_SEEDS
 
 
 def _of_test(step: Step) -> Callable[[RunResult], Proposals]:

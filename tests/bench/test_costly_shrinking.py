@@ -5,17 +5,26 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
+import msgspec
 import pytest
 from stored_plans import stored
 
-from splitbrain import RunResult, Test, run
+from splitbrain import Fault, RunResult, Test, run
 from splitbrain.bench.shrinking import search, workers
-from splitbrain.bench.shrinking.cuts import clients_of_same_servers, excerpts
+from splitbrain.bench.shrinking.cuts import (
+    clients_of_same_servers,
+    early_excerpt,
+    faults_near_failure,
+    late_excerpt,
+    requests_near_evidence,
+    without_each_request,
+)
 from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.bench.shrinking.search import Search, renumbered, shrink
 from splitbrain.bench.worlds.choice import kind_of_test
 from splitbrain.bench.worlds.processes.throttling import tree
 from splitbrain.reports.cause import cause
+from splitbrain.support.units import SECOND
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only the tracer has costly runs")
 
@@ -92,7 +101,7 @@ def test_an_error_in_a_trial_is_raised_in_the_search(monkeypatch: pytest.MonkeyP
 def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> None:
     whole = next(chosen(stale))
     evidence = stale.verdicts[0].evidence[0].operations
-    *_, from_start = cuts = list(excerpts(stale, whole))
+    *_, from_start = cuts = [*late_excerpt(stale, whole), *early_excerpt(stale, whole)]
     assert len(from_start.requests) < len(whole.requests)
     for cut in cuts:
         asked = {(each.f, each.key, each.input) for each in cut.requests}
@@ -106,3 +115,30 @@ def test_fewer_clients_ask_the_same_servers(stale: RunResult) -> None:
     test = Test("raft", seed=0, servers=3, clients=15, requests=requests)
     (fewer,) = clients_of_same_servers(replace(stale, test=test))
     assert ([each.thread for each in fewer.requests], fewer.clients) == ([1, 0, 4, 1], 5)
+
+
+def test_the_first_guess_has_the_evidence_and_each_later_one_has_more(stale: RunResult) -> None:
+    repeat = run(next(chosen(stale)))
+    guesses = [set(each.requests) for each in requests_near_evidence(repeat)]
+    evidence = {(each.f, each.key, each.input) for each in repeat.verdicts[0].evidence[0].operations}
+    assert evidence <= {(each.f, each.key, each.input) for each in guesses[0]}
+    assert len(guesses[0]) < len(repeat.test.requests) / 4
+    assert guesses[0] < guesses[-1]
+
+
+def test_a_request_that_waited_for_its_client_keeps_the_time_at_which_it_was_made(stale: RunResult) -> None:
+    """All requests are planned for the start, so each waits for the one before. Alone, it would come at once."""
+    whole = next(chosen(stale))
+    waited = run(msgspec.structs.replace(whole, requests=[replace(each, at=0) for each in whole.requests]))
+    first = next(without_each_request(waited))
+    made = [each.invoked - waited.record.started_at for each in waited.history.operations]
+    assert len({*made}) > len(made) / 2
+    assert sum(each.at in made and each.at > 0 for each in first.requests) > len(made) / 2
+
+
+def test_a_fault_after_the_failure_is_left_out_at_once(stale: RunResult) -> None:
+    whole = next(chosen(stale))
+    late = Fault(unit=999, family="pause", on="s1", at=whole.time + SECOND, lasts=SECOND)
+    repeat = run(msgspec.structs.replace(whole, schedule=(*whole.schedule, late), time=whole.time + 3 * SECOND))
+    assert 999 in {each.unit for each in repeat.record.effects if each.started}
+    assert late not in next(faults_near_failure(repeat)).schedule

@@ -1,0 +1,115 @@
+"""Reads from a failing run where its failure lies: in which operations, at which time, and under which faults."""
+
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import chain
+
+from splitbrain.histories.operation import Operation
+from splitbrain.reports.named_values import atoms, named_by
+from splitbrain.reports.story.suspects import named_operations
+from splitbrain.systems.database import READS
+
+from ..definition.test import Test
+from ..run import RunResult
+
+
+@dataclass(frozen=True)
+class Clues:
+    """What a run shows of its failure. Times are nanoseconds of the world's clock.
+
+    `evidence` are the operations that show the violation, or whose value a failed check names. The failure came about
+    between `begin` and `end`, as far as that is known: it had shown by `end`. `spans` has the start and the end of
+    each fault that began, by its unit. `aimed` are the units that began at a point of a server's work before `end`.
+    """
+
+    evidence: Sequence[Operation]
+    begin: int
+    end: int
+    spans: Mapping[int, tuple[int, int]]
+    aimed: Sequence[int]
+
+
+def clues_of(result: RunResult) -> Clues:
+    record = result.record
+    begun = sorted((each for each in record.effects if each.started is not None), key=lambda each: each.started or 0)
+    spans = {each.unit: (each.started or 0, each.stopped or record.ended_at) for each in begun}
+    evidence, end = _failure(result, spans)
+    aimed = [each.unit for each in begun if each.place is not None and spans[each.unit][0] <= end]
+    begin = min((*(each.invoked for each in evidence), *(spans[unit][0] for unit in aimed[-1:]), end))
+    return Clues(evidence, begin, end, spans, aimed)
+
+
+def suspects(result: RunResult) -> Iterator[set[int]]:
+    """Groups of the test's requests, by their places in it. The failure most likely needs the first groups."""
+    clues, operations = clues_of(result), operations_of_requests(result, result.test)
+    evidence = {each.index for each in (*clues.evidence, *_sources(clues.evidence, result.history.operations))}
+    keys, clients = {each.key for each in clues.evidence}, {each.process for each in clues.evidence}
+    starts = [start for start, _ in clues.spans.values()]
+
+    def places(is_suspect: Callable[[Operation], bool]) -> set[int]:
+        return {place for place, each in operations.items() if is_suspect(each)}
+
+    yield places(lambda each: each.index in evidence)
+    # A fault may have caught the messages of an operation. After a refusal, a client may turn to another server.
+    caught = places(lambda each: any(each.invoked <= start <= (each.completed or start) for start in starts))
+    yield caught | places(lambda each: each.process in clients and bool(each.error))
+    # With fewer requests another server may be elected, and then another client's request shows the failure.
+    yield places(lambda each: each.key in keys and each.invoked >= clues.begin)
+    # Writes bring a server to the point at which it was stopped, for example to a snapshot.
+    yield places(lambda each: each.f not in READS)
+
+
+def has_evidence(result: RunResult, test: Test) -> bool:
+    """Whether a test that repeats the run has a request for each operation of its evidence."""
+    requested = {each.index for each in operations_of_requests(result, test).values()}
+    return all(each.index in requested for each in clues_of(result).evidence)
+
+
+def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation]:
+    """The run's operation for each request of a test that repeats the run, by the request's place in the test.
+
+    A request without a time is tried until it succeeds. Its operation is the last try.
+    """
+    asked: defaultdict[object, deque[Operation]] = defaultdict(deque)
+    for each in result.history.operations:
+        asked[each.process % result.test.clients, each.f, each.key, each.input].append(each)
+    found: dict[int, Operation] = {}
+    for place, request in sorted(enumerate(test.requests), key=lambda each: (each[1].at is None, each[1].at or 0)):
+        if left := asked[request.thread, request.f, request.key, request.input]:
+            found[place] = left.pop() if request.at is None else left.popleft()
+    return found
+
+
+def _failure(result: RunResult, spans: Mapping[int, tuple[int, int]]) -> tuple[Sequence[Operation], int]:
+    """The operations and the end of the failure that `cause` names."""
+    record = result.record
+    if crashes := [each.time for each in record.crashes if not each.excuse]:
+        return (), crashes[0]
+    if record.findings:
+        first = min(record.findings, key=lambda each: each.time)
+        named = next(iter(named_by(first.sentence, result.history.operations).values()), ()) if first.is_check else ()
+        if not named:
+            return (), first.time
+        # A check looks only after the heal. The work of an operation is most likely lost in the next fault.
+        last = _end_of(named)
+        return named, min((stop for start, stop in spans.values() if start >= last), default=last)
+    proofs = (evidence for verdict in result.verdicts for evidence in verdict.evidence)
+    proof = next(chain(proofs, named_operations(result.verdicts, result.history)), None)
+    return (proof.operations, _end_of(proof.operations)) if proof and proof.operations else ((), record.ended_at)
+
+
+def _sources(evidence: Sequence[Operation], operations: Sequence[Operation]) -> list[Operation]:
+    """The earlier writes on whose values the evidence builds, as a compare-and-set does."""
+    wanted = {(each.key, value) for each in evidence for value in atoms((each.input, each.output))}
+    found = []
+    for each in reversed(operations[: max((each.index for each in evidence), default=0)]):
+        values = {(each.key, value) for value in atoms(each.input)}
+        if each.outcome == "ok" and each.output is not False and values & wanted:
+            wanted |= values
+            found.append(each)
+    return found
+
+
+def _end_of(operations: Sequence[Operation]) -> int:
+    return max(each.completed or each.invoked for each in operations)
