@@ -3,8 +3,10 @@
 from collections.abc import Sequence
 from contextlib import ExitStack, closing
 from types import MappingProxyType
+from typing import Any
 
 from ...database import Connection, Database, Program, Site
+from ..kept_connections import ask_kept
 from .connection import CLIENTS, Gateway
 
 PEERS = 2380
@@ -39,12 +41,10 @@ class Etcd(Database):
         ]
 
     def ready(self, site: Site) -> bool:
-        with closing(Gateway(site)) as gateway:
-            return bool(gateway.status().get("leader", "0") != "0")
+        return bool(_status(site).get("leader", "0") != "0")
 
     def role(self, site: Site) -> str:
-        with closing(Gateway(site)) as gateway:
-            status = gateway.status()
+        status = _status(site)
         return "leader" if status.get("leader") == status["header"]["member_id"] else "follower"
 
     def reads_by_quorum(self, site: Site) -> bool:
@@ -72,3 +72,7 @@ class Etcd(Database):
         if len(set(found.values())) == 1:
             return ""
         return f"members differ at revision {revision}: " + ", ".join(f"{n} has hash {h}" for n, h in found.items())
+
+
+def _status(site: Site) -> dict[str, Any]:
+    return ask_kept(site, CLIENTS, lambda: Gateway(site), Gateway.status)

@@ -11,6 +11,7 @@ from typing import Any, Final
 from ...database import Connection, Database, Program, Site, Unknown
 from ..declare import unequal
 from ..drivers import is_strict
+from ..kept_connections import ask_kept
 from .connection import CLIENTS, MONITOR, PEERS, STREAM, Bucket
 
 CREATION: Final = 5.0
@@ -73,15 +74,22 @@ def _contents(site: Site) -> tuple[tuple[int, int], ...]:
 
 def _monitor(site: Site) -> dict[str, Any]:
     """What a server knows of JetStream."""
-    connection = http.client.HTTPConnection(site.address, MONITOR)
-    connection.sock = site.connect(MONITOR)
+
+    def connect() -> http.client.HTTPConnection:
+        connection = http.client.HTTPConnection(site.address, MONITOR)
+        connection.auto_open = 0  # a connection that it made by itself would not come from the site
+        connection.sock = site.connect(MONITOR)
+        return connection
+
+    return ask_kept(site, MONITOR, connect, _jetstream)
+
+
+def _jetstream(connection: http.client.HTTPConnection) -> dict[str, Any]:
     try:
         connection.request("GET", "/jsz?accounts=true&streams=true")
         seen: dict[str, Any] = json.loads(connection.getresponse().read())
     except (http.client.HTTPException, ValueError) as error:
         raise Unknown(str(error)) from None
-    finally:
-        connection.close()
     return seen
 
 

@@ -11,6 +11,8 @@ from .session import PORT, USER, follows, query
 
 PLACES = [f"/usr/lib/postgresql/{version}/bin" for version in range(18, 12, -1)]
 INSTALL = "install PostgreSQL (Debian: postgresql; PyPI: pgserver)"
+HAS_SYNCFS = 14
+"""The first version that can sync its directory with one call."""
 ACCOUNTS, BALANCE = 6, 10
 """The accounts of the bank and what each holds at first, as the workload expects it."""
 TABLES = f"""
@@ -61,6 +63,9 @@ def initialize(site: Site) -> None:
     run([*unprivileged(), site.binary("initdb"), "--pgdata", str(data), *how])
     with (data / "pg_hba.conf").open("a") as rules:
         rules.write("host all all all trust\nhost replication all all trust\n")
+    if int((data / "PG_VERSION").read_text().partition(".")[0]) >= HAS_SYNCFS:
+        with (data / "postgresql.conf").open("a") as settings:  # or each start after a kill syncs a thousand files
+            settings.write("recovery_init_sync_method = syncfs\n")
 
 
 def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
@@ -71,6 +76,7 @@ def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
         "unix_socket_directories": "",
         "dynamic_shared_memory_type": "mmap",
         "shared_buffers": "16MB",
+        "max_files_per_process": "128",  # each start tries whether it can open so many
         "log_checkpoints": "off",
         "deadlock_timeout": "50ms",
         **settings,

@@ -4,12 +4,15 @@ import hashlib
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from types import MappingProxyType
+from typing import Any
 
 from redis import RedisError
 
 from ...database import Connection, Database, Program, Site
-from .connection import ELEMENTS, NAME, PORT, SENTINEL, Client, ask_once, majority
-from .link import link
+from ..drivers import os_errors
+from ..kept_connections import ask_kept
+from .connection import ELEMENTS, NAME, PORT, SENTINEL, Client, majority
+from .link import Link, link
 
 LAST = "last"
 """A key that is written when everything has been asked, to know that replicas have caught up."""
@@ -89,10 +92,10 @@ class Redis(Database):
 
     def ready(self, site: Site) -> bool:
         """Whether its sentinel knows a primary that is up, and the server follows that, or is it, followed by all."""
-        state = ask_once(site, SENTINEL, "sentinel_master", NAME)
+        state = _look(site, SENTINEL, "sentinel_master", NAME)
         if state.get("flags") != "master":
             return False
-        match ask_once(site, PORT, "role"):
+        match _look(site, PORT, "role"):
             case ["master", _, list() as followers]:
                 return bool(state["ip"] == site.address) and len(followers) == len(site.addresses) - 1
             case ["slave", primary, _, "connected", _]:
@@ -100,7 +103,7 @@ class Redis(Database):
         return False
 
     def role(self, site: Site) -> str:
-        match ask_once(site, PORT, "role"):
+        match _look(site, PORT, "role"):
             case ["master", *_]:
                 return "leader"
         return "replica"
@@ -124,6 +127,16 @@ class Redis(Database):
                 if found.get(key) != expected.get(key):
                     return f"{site.name} has {found.get(key)} for {key}, the primary {primary.name} {expected.get(key)}"
         return ""
+
+
+def _look(site: Site, port: int, command: str, *arguments: object) -> Any:
+    """The answer of redis-py's method of this name. Raises OSError."""
+
+    def ask(opened: Link) -> Any:
+        with os_errors(RedisError):
+            return getattr(opened, command)(*arguments)
+
+    return ask_kept(site, port, lambda: link(site, port), ask)
 
 
 def _everything(site: Site) -> Mapping[str, str]:

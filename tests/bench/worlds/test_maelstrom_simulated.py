@@ -7,13 +7,14 @@ import shlex
 import subprocess
 import sys
 from collections.abc import Callable
+from contextlib import closing
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
 import languages
 import pytest
-from traced import PROGRAMS, needs_tracer, require
+from traced import PROGRAMS, Host, needs_tracer, require
 
 import splitbrain
 from splitbrain import Fault, Request
@@ -295,6 +296,17 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
         test()
     languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute())
     test()
+
+
+@pytest.mark.servers
+@pytest.mark.slow
+def test_the_resting_monitor_of_go_wakes_to_interrupt_a_busy_goroutine(
+    toolchain: Callable[[str], None], tmp_path: Path
+) -> None:
+    toolchain("go")
+    program = languages.build_go(PROGRAMS / "busy.go", tmp_path / "busy")
+    with closing(Host(tmp_path)) as host:
+        assert 10 <= int(host.run(program)) < 50
 
 
 @pytest.mark.servers

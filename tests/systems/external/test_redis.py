@@ -124,7 +124,7 @@ def compared(monkeypatch: pytest.MonkeyPatch, *links: Scripted) -> str:
     """The differences of three servers, of which the first is the primary."""
     left = list(links)
     monkeypatch.setattr(server, "link", lambda site, port: left.pop(0))
-    monkeypatch.setattr(server, "ask_once", lambda *_: ["master"])
+    monkeypatch.setattr(server, "_look", lambda *_: ["master"])
     return Redis().differences(replace(Canned().site({}), keys=["x"]).servers())
 
 

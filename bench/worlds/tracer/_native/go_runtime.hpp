@@ -12,6 +12,9 @@ constexpr uint32_t go_poll_size = 128;
 // one run the goroutines. It needs two looks for that, and is left asleep while there is no such thread.
 constexpr Time monitor_nap = 20 * microsecond;
 constexpr int monitor_looks = 3;
+// It also interrupts a goroutine that never waits. While all threads wait, only chores are left for it, such as a
+// collection every two minutes.
+constexpr Time monitor_rest = 500 * millisecond;
 
 // Go's linker puts a note near the start of the file.
 inline bool is_written_in_go(const Process& process) {
@@ -27,16 +30,23 @@ inline bool needs_monitor(const Thread& thread) {
     return thread.process.is_go && thread.wait && !of_runtime.count(thread.call());
 }
 
+// How long the monitor may sleep for the sake of this thread, if it has no call to look at.
+inline Time rest_beside(const Thread& thread) {
+    bool is_busy = thread.polling.spins > free_spins || thread.node().was_forced;
+    return is_busy ? longest_pause : monitor_rest;
+}
+
 inline bool is_monitor(const Thread& thread, Deadline deadline) {
     return thread.process.is_go && thread.call() == SYS_nanosleep && deadline.left() == monitor_nap;
 }
 
 inline Wait& rest_monitor(Thread& monitor) {
-    auto& threads = monitor.node().threads;
-    auto needs_it = [&](const Thread& other) { return &other.process == &monitor.process && needs_monitor(other); };
     int looks = monitor.polling.naps + 1;
-    bool has_work = looks <= monitor_looks && std::any_of(threads.begin(), threads.end(), needs_it);
-    Wait& wait = block(monitor, after(has_work ? monitor_nap : longest_pause));
+    Time rest = monitor_rest;
+    for (const Thread& other : monitor.node().threads)
+        if (&other.process == &monitor.process)
+            rest = std::min(rest, looks <= monitor_looks && needs_monitor(other) ? monitor_nap : rest_beside(other));
+    Wait& wait = block(monitor, after(rest));
     wait.is_of_monitor = true;
     monitor.polling.naps = looks;
     return wait;
@@ -44,11 +54,13 @@ inline Wait& rest_monitor(Thread& monitor) {
 
 // The thread has begun to wait.
 inline void call_monitor(const Thread& thread) {
-    if (!needs_monitor(thread)) return;
+    if (!thread.process.is_go) return;
+    bool is_needed = needs_monitor(thread);
+    Time due = now() + (is_needed ? monitor_nap : rest_beside(thread)) + timer_slack;
     for (Thread& other : thread.node().threads) {
         if (&other.process != &thread.process || !other.wait || !other.wait->is_of_monitor) continue;
-        other.wait->deadline.time = std::min(other.wait->deadline.time, now() + monitor_nap + timer_slack);
-        other.polling.naps = 0;
+        other.wait->deadline.time = std::min(other.wait->deadline.time, due);
+        if (is_needed) other.polling.naps = 0;
     }
 }
 
