@@ -40,6 +40,8 @@ class Backend(ABC):
     """The address of each server."""
     calm_look = LOOK
     """Seconds between two looks at the role of a server, while no fault waits for a role."""
+    keeps_spares = False
+    """Whether a client's worker may serve again after a timeout."""
 
     def __init__(self, setting: Setting, workspace: Workspace) -> None:
         assert setting.system.database is not None

@@ -178,3 +178,18 @@ def test_a_crash_quotes_only_the_lines_of_the_last_start() -> None:
     kill = Fault(family="kill", at=500 * MILLISECOND, lasts=100 * MILLISECOND, on="n1")
     crashes = simulated("ailing", schedule=[kill]).record.crashes
     assert {crash.sentence.partition(", with ")[2] for crash in crashes} == {"code 3: no index"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("driver", "serves_again"),
+    [("plain", True), ("deaf", True), ("pool", False), ("thread", False), ("child", False), ("reconnects", False)],
+)
+def test_a_worker_serves_again_only_if_no_late_answer_can_reach_it(driver: str, serves_again: bool) -> None:
+    given = {"options": {"driver": driver}, "clients": 1, "timeout": "300ms", "time": "3s"}
+    history = run("echoes:system", **SHORT | given).history
+    answered = [op for op in history if op.outcome == "ok"]
+    assert all(op.output[0] == op.index for op in answered)
+    processes, workers = {op.process for op in answered}, {op.output[1] for op in answered}
+    assert len(processes) > 4
+    assert len(workers) == (2 if serves_again else len(processes))

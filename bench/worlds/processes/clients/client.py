@@ -15,13 +15,18 @@ from splitbrain.systems.database import Site
 from ...actions import Completed
 from ...crash import out_of_files
 from ..recorder import Recorder
+from ..timers import Timers
 from .launcher import Launcher, error_of
 from .mailbox import Mailbox
+from .spare import Spare
 from .worker import Order, Place, Raised, Sending, packed
 
 
 class Client:
-    """`contact` gives the server of its next connection. Answers and unforeseen errors go to `mailbox`."""
+    """`contact` gives the server of its next connection. Answers and unforeseen errors go to `mailbox`.
+
+    With `timers`, a worker may outlive the timeout of its operation as a `Spare`.
+    """
 
     _open: int | None
     """The number of the operation that the worker has not answered yet."""
@@ -37,6 +42,7 @@ class Client:
         contact: Callable[[], Site],
         mailbox: Mailbox[Any],
         recorder: Recorder,
+        timers: Timers | None = None,
     ) -> None:
         self.name = name
         self._launcher = launcher
@@ -44,6 +50,8 @@ class Client:
         self._contact = contact
         self._mailbox = mailbox
         self._recorder = recorder
+        self._timers = timers
+        self._spare: Spare | None = None
         self._start()
 
     def invoke(self, op: Invocation) -> None:
@@ -58,10 +66,17 @@ class Client:
             self._worker.line.send_bytes(pickle.dumps(order))
 
     def discard(self) -> None:
-        """Give up the open operation by ending the worker. A worker that has answered stays, and so may its driver."""
-        if self._open is not None:
-            self.close()
+        """Leave the open operation to its worker, and take another. One that has answered stays, with its driver."""
+        if self._open is None:
+            return
+        if self._timers is None:
+            self._end_worker()
             self._start()
+        else:
+            late = self._worker
+            self._mailbox.forget(late.line)
+            self._start()
+            self._spare = Spare(late, self._mailbox, self._timers)
 
     def reconnect(self) -> None:
         """Use a new connection from the next operation on."""
@@ -69,13 +84,18 @@ class Client:
 
     def close(self) -> None:
         """End it. An idle worker closes its connection first."""
+        self._end_worker()
+        if self._spare is not None:
+            self._spare.close()
+
+    def _end_worker(self) -> None:
         line = self._worker.line
         if not line.closed:
             self._mailbox.forget(line)
             (line.close if self._open is None else self._worker.end)()
 
     def _start(self) -> None:
-        self._worker = self._launcher.start(self._place)
+        self._worker = (self._spare and self._spare.take()) or self._launcher.start(self._place)
         self._open, self._site, self._server, self._renew = None, None, "", False
         self._mailbox.watch(self._worker.line, self._read)
 
@@ -83,7 +103,7 @@ class Client:
         try:
             answer = self._worker.line.recv()
         except (EOFError, OSError):
-            self.close()
+            self._end_worker()
             self._recorder.died(self.name)
             if self._open is not None:
                 self._mailbox.add(Completed(self._open, "info", error="the client's process has ended"))

@@ -21,7 +21,7 @@ from ..launch import search_path
 from . import worker
 from .line import Line
 from .session import ADVICE, Session
-from .worker import Adapter, Call, Place, Raised
+from .worker import Adapter, Call, Interrupt, Place, Raised
 
 T = TypeVar("T")
 
@@ -30,10 +30,14 @@ GRACE: Final = 10.0
 
 
 class Worker(NamedTuple):
-    """The line to a worker. `end` ends the worker, whatever it is doing, and closes the line."""
+    """The line to a worker. `end` ends the worker, whatever it is doing, and closes the line.
+
+    `interrupt` wakes a traced worker from the wait for its driver.
+    """
 
     line: Line
     end: Callable[[], None]
+    interrupt: Callable[[], None] = lambda: None
 
 
 class Launcher(Protocol):
@@ -118,7 +122,7 @@ class Processes:
             except OSError:
                 raise WorldError("the process that starts clients has ended") from None
             line = self._process.line(ours)
-        return Worker(line, partial(self._end, number, line))
+        return Worker(line, partial(self._end, number, line), partial(self._request, Interrupt(number)))
 
     def close(self) -> None:
         with self._lock:
@@ -135,9 +139,12 @@ class Processes:
             return str(error) or "the process has ended"
 
     def _end(self, number: int, line: Line) -> None:
-        with self._lock, suppress(OSError):  # all workers have ended
-            self._control.send(number)
+        self._request(number)
         line.close()
+
+    def _request(self, request: int | Interrupt) -> None:
+        with self._lock, suppress(OSError):  # all workers have ended
+            self._control.send(request)
 
 
 class Threads:

@@ -38,6 +38,8 @@ class Session:
         self.site: Site | None = None
         self.server = ""
         self.span = (0, 0)
+        self.is_busy = False
+        """Whether it is carrying out an operation."""
         self._connector = connector
         self._database = database
         self._sends_to = sends_to
@@ -48,6 +50,30 @@ class Session:
 
     def carry_out(self, op: Invocation) -> Completed:
         """Raises the errors of the adapter that mean no outcome."""
+        self.is_busy = True
+        try:
+            return self._carry_out(op)
+        finally:
+            self.is_busy = False
+
+    def renew(self) -> None:
+        """Use a new connection for the next operation, unless the driver takes care of that."""
+        if not self.reconnects:
+            self.disconnect()
+
+    def disconnect(self) -> None:
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            try:
+                end(connection)
+            except Exception as error:
+                self._reason(error)
+
+    @property
+    def reconnects(self) -> bool:
+        return bool(getattr(self._connection, "reconnects", False))
+
+    def _carry_out(self, op: Invocation) -> Completed:
         now, before = monotonic(), self._asked
         self._asked = now
         if now - before > self._database.longest_silence:
@@ -62,7 +88,7 @@ class Session:
             self.server, self.span = self._server(), (started, monotonic_ns())
             sleep(REST)
             return Completed(op.operation, "fail", error=f"no connection: {_words(reason)}")
-        self.server = "" if self._reconnects else self._server()
+        self.server = "" if self.reconnects else self._server()
         self._sends_to(self.server)
         started = monotonic_ns()
         try:
@@ -70,30 +96,13 @@ class Session:
         except Exception as error:
             self.span = started, monotonic_ns()
             reason = self._reason(error)
-            if not self._reconnects:
+            if not self.reconnects:
                 self.server = self._server()
                 if not isinstance(reason, Refused):
                     self.disconnect()
             return Completed(op.operation, outcome_of(op, reason), error=_words(reason))
         self.span, self.server = (started, monotonic_ns()), self._server()
         return Completed(op.operation, "ok", output)
-
-    def renew(self) -> None:
-        """Use a new connection for the next operation, unless the driver takes care of that."""
-        if not self._reconnects:
-            self.disconnect()
-
-    def disconnect(self) -> None:
-        connection, self._connection = self._connection, None
-        if connection is not None:
-            try:
-                end(connection)
-            except Exception as error:
-                self._reason(error)
-
-    @property
-    def _reconnects(self) -> bool:
-        return bool(getattr(self._connection, "reconnects", False))
 
     def _invoke(self, connection: Connection, op: Invocation) -> Value:
         assert self.site is not None
@@ -122,7 +131,7 @@ class Session:
     def _server(self) -> str:
         if said := getattr(self._connection, "answered_by", ""):
             return self._named(said)
-        return next(iter(self._dialled)) if len(self._dialled) == 1 and not self._reconnects else ""
+        return next(iter(self._dialled)) if len(self._dialled) == 1 and not self.reconnects else ""
 
     def _named(self, said: object) -> str:
         """The server with this name, address, `address:port` or (address, port); "" if there is not exactly one."""

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from errno import ETIMEDOUT
+from functools import partial
 from multiprocessing.connection import Connection as Line
 from typing import Any, Final, NamedTuple, TypeAlias
 
@@ -31,6 +32,7 @@ from splitbrain.systems.database import Database, Site
 from ..networks.namespaces import enter
 from ..shims import seccomp
 from ..workspace import die_with
+from .abandonment import has_leftovers, interrupt, on_interrupt
 from .session import Connector, Session
 
 FAREWELL: Final = 0.5
@@ -77,6 +79,20 @@ class Sending(NamedTuple):
     server: str
 
 
+class GiveUp(NamedTuple):
+    """The bench waits no longer for the open operation, and asks the worker to drop its connection."""
+
+
+class Idle(NamedTuple):
+    """The answer to `GiveUp` of a worker in which nothing is left of that operation. Other workers give none."""
+
+
+class Interrupt(NamedTuple):
+    """Asks the launcher to wake the worker with this number, which has been sent `GiveUp`."""
+
+    worker: int
+
+
 class Raised(NamedTuple):
     """An error of the adapter, and its traceback."""
 
@@ -100,7 +116,8 @@ def call_bench() -> None:
 def launch(requests: int, lines: int) -> None:
     """Obey the requests on the first socket, until the bench hangs up. The second one brings the lines of workers.
 
-    A request is a function that gives the adapter, the number of a worker to kill, or a new number and a place.
+    A request is a function that gives the adapter, the number of a worker to kill, an `Interrupt`, or a new number and
+    a place.
     """
     control = Line(requests)
     workers: dict[int, int] = {}
@@ -119,6 +136,8 @@ def launch(requests: int, lines: int) -> None:
                 continue
             if isinstance(request, int):
                 _kill(workers.pop(request))
+            elif isinstance(request, Interrupt):
+                interrupt(workers[request.worker])
             elif isinstance(request, tuple):
                 with Line(socket.recv_fds(descriptors, 1, 1)[1][0]) as line:
                     workers[request[0]] = _fork(adapter, request[1], line, (control, descriptors))
@@ -131,7 +150,7 @@ def serve(adapter: Adapter, line: Line, opened: Callable[[Session], None] = lamb
     incoming.register(line, select.POLLIN)
 
     def sends_to(server: str) -> None:
-        if incoming.poll(0):  # the bench sends nothing during an operation, so it has hung up
+        if incoming.poll(0):  # the bench has given up the operation, or has hung up
             raise EOFError
         if server != told:
             line.send(Sending(server))
@@ -144,6 +163,11 @@ def serve(adapter: Adapter, line: Line, opened: Callable[[Session], None] = lamb
             try:
                 if isinstance(request, Call):
                     data = pickle.dumps(_call(adapter.database, request))
+                elif isinstance(request, GiveUp):
+                    session.disconnect()
+                    if has_leftovers(line.fileno()):
+                        continue
+                    data, told = pickle.dumps(Idle()), ""
                 else:
                     data, told = _obey(session, request), session.server
             except BaseException as error:
@@ -203,11 +227,22 @@ def _fork(adapter: Adapter, place: Place, line: Line, others: Iterable[Line | so
         os.setpgid(0, 0)
         move(place)
         die_with(launcher)  # after the move, because new credentials cancel it
-        serve(adapter, line)
+        serve(adapter, line, partial(_allow_interrupts, line) if place.address else lambda _: None)
     except WorldError as error:
         refuse(line, error)
     finally:
         os._exit(0)
+
+
+def _allow_interrupts(line: Line, session: Session) -> None:
+    def is_given_up() -> bool:
+        if not (session.is_busy and line.poll()):
+            return False
+        if session.reconnects:  # Its driver would send the operation again.
+            os._exit(0)
+        return True
+
+    on_interrupt(line.fileno(), is_given_up)
 
 
 def _kill(pid: int) -> None:

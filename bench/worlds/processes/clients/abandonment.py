@@ -1,0 +1,74 @@
+"""Lets a worker abandon an operation, and finds out whether the answer to that operation could still reach it."""
+
+import gc
+import os
+import signal
+import socket
+import stat
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import Final
+
+PAUSES: Final = (0.001, 0.004, 0.01)
+"""Seconds between the looks for leftovers. A driver may close its connection in a thread."""
+
+
+class Abandoned(BaseException):
+    """Ends the wait of a driver. It is no `Exception`, so that the driver does not try again."""
+
+
+def on_interrupt(line: int, is_given_up: Callable[[], bool]) -> None:
+    """At `interrupt`, if the operation `is_given_up`, raise Abandoned in this thread, which must be the main one.
+
+    Before that the connections of the process end without a word to the servers, as they would with its death.
+    """
+
+    def handle(*_: object) -> None:
+        if is_given_up():
+            _cut_connections(line)
+            raise Abandoned
+
+    signal.signal(signal.SIGRTMAX, handle)
+
+
+def interrupt(pid: int) -> None:
+    os.kill(pid, signal.SIGRTMAX)
+
+
+def has_leftovers(line: int) -> bool:
+    """Whether this process keeps another thread, a child, or a socket or pipe besides the descriptor `line`."""
+    for pause in PAUSES:
+        if len(os.listdir("/proc/self/task")) == 1 and not _has_child():
+            gc.collect()  # the traceback of the driver's error may hold a socket
+            if not any(_channels(line)):
+                return False
+        time.sleep(pause)
+    return True
+
+
+def _cut_connections(line: int) -> None:
+    for channel in _channels(line):
+        with suppress(OSError):  # It is a pipe, or is not connected.
+            end = socket.SocketType(fileno=channel)
+            try:
+                if end.family != socket.AF_UNIX:
+                    end.shutdown(socket.SHUT_RDWR)
+            finally:
+                end.detach()
+
+
+def _has_child() -> bool:
+    try:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return False
+    return True
+
+
+def _channels(line: int) -> Iterator[int]:
+    """The descriptors of sockets and pipes, apart from the standard streams and the line to the bench."""
+    for descriptor in sorted({*map(int, os.listdir("/proc/self/fd"))} - {0, 1, 2, line}):
+        with suppress(OSError):  # That of the listing itself is closed.
+            if stat.S_IFMT(os.fstat(descriptor).st_mode) in (stat.S_IFSOCK, stat.S_IFIFO):
+                yield descriptor
