@@ -83,7 +83,9 @@ def test_postgres_sees_the_errors_of_its_syncs_and_loses_nothing(installed: Inst
     # Only the sync of one commit fails. Errors in the recovery from that may keep PostgreSQL down for the whole run.
     asked, answered = Trigger(moment="invoke", type="add", after="300ms"), Trigger(moment="complete", type="add")
     errors = Fault(family="files.errors", on="all", at=asked, until=answered, lasts="1s", rate=1.0)
-    given = {"schedule": [errors], "time": "2s", "clients": 1, "beyond_tolerance": True}
+    recovers = Trigger(moment="point", type="> remove data/pg_dynshmem/mmap.#", after="300ms")
+    waits = Fault(family="pause", on="n1", at=recovers, lasts="10ms")  # until the client has got its error
+    given = {"schedule": [errors, waits], "time": "2s", "clients": 1, "beyond_tolerance": True}
     result = run("postgres", tmp_path, workload="set", world="simulated", seed=1, **given)
     assert result.grade == "valid", result.record.sentence
     assert "PANIC:  could not fdatasync file" in (tmp_path / "nodes" / "n1.log").read_text()
