@@ -6,6 +6,7 @@ consists of calls, and of paths without their numbers:
     create log.# > write1 log.#       a rare step, after the rare step that came just before it
     remove #-# > ...                  the first ordinary write after a rare step
     write wal/#.wal                   an ordinary write
+    write wal/#.wal (part 2)          a write that follows another at once, as a record's body follows its header
     sync wal/#.wal                    an ordinary sync
     remove msgs/#.blk > sync          the sync that would make a removal durable
     remove msgs/#.blk > sync > sync   the sync after that one, if other files still have unsynced writes
@@ -28,6 +29,10 @@ SELDOM: Final = 2 * SECOND
 """A write is rare if its file was not written for so long."""
 FIRST_WRITES: Final = 2
 """So many writes to an empty file are rare: often a header, and the first record."""
+AT_ONCE: Final = MILLISECOND
+"""Writes to a file that are closer in time, with no other step between them, may be the parts of one record."""
+MOST_PARTS: Final = 4
+"""So many parts of a record have sites of their own."""
 REMEMBERED: Final = 30
 """The number of rare steps among which the one before is looked for."""
 DESTROYING: Final = ("remove", "rename", "truncate")
@@ -141,15 +146,26 @@ class Sites:
         self._destruction: _Rare | None = None
         """The last step that destroyed data, until the second sync after it."""
         self._syncs = 0
+        self._last = Step("sync", ""), 0
+        """The last step, and its time."""
+        self._part = 1
+        """The number of the last write in its record."""
 
     def point(self, step: Step, time: int) -> Point:
         """The point before the server's next step. The time is that of its own clock (nanoseconds)."""
+        (last, last_time), self._last = self._last, (step, time)
+        continues = step.call == last.call == "write" and step.path == last.path and time - last_time < AT_ONCE
+        self._part = self._part + 1 if continues else 1
         if step.call == "sync":
             return self._before_sync(step)
         call = self._kind_of_write(step, time) if step.call == "write" else step.call
         if call == "write":
             rare, self._unfollowed = self._unfollowed, None
-            return Point(f"write {step.files}", step) if rare is None else _after(rare, ORDINARY, step)
+            if rare is not None:
+                return _after(rare, ORDINARY, step)
+            if 1 < self._part <= MOST_PARTS:
+                return Point(f"write {step.files} (part {self._part})", step, last)
+            return Point(f"write {step.files}", step)
         rare = self._unfollowed = _Rare(time, f"{call} {step.files}", step)
         if call == "rewrite":  # A timer may cause it at any moment, so it is no context for other steps.
             return _after(None, rare.name, step)

@@ -45,6 +45,14 @@ def test_only_the_first_writes_of_a_file_are_rare():
     assert [rank(site) for site in sites] == [1, 0, 1, 1, 1]
 
 
+def test_each_part_of_a_record_has_a_site():
+    write, sync = Step("write", "log"), Step("sync", "log")
+    found = points(write, write, sync, *[write] * 5, sync, write, gap=1000)[3:]
+    parts = [f"write log (part {number})" for number in (2, 3, 4)]
+    assert [point.site for point in found] == ["write log", *parts, "write log", "sync log", "write log"]
+    assert found[1].place == "between two writes to `log`"
+
+
 @pytest.mark.parametrize(("others", "second"), [(True, "remove old > sync > sync"), (False, "sync log")])
 def test_the_syncs_after_a_removal_are_sites_for_power_failures(others, second):
     sync = Step("sync", "log", others_are_unsynced=others)
