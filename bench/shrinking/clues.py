@@ -3,14 +3,16 @@
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, islice
 
+from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.named_values import atoms, named_by
 from splitbrain.reports.story.suspects import named_operations
 from splitbrain.systems.database import READS
 
 from ..definition.test import Test
+from ..judging.lost_writes import LOST, STALE
 from ..run import RunResult
 
 
@@ -18,8 +20,8 @@ from ..run import RunResult
 class Clues:
     """What a run shows of its failure. Times are nanoseconds of the world's clock.
 
-    `evidence` are the operations that show the violation, or whose value a failed check names. The failure came about
-    between `begin` and `end`, as far as that is known: it had shown by `end`. `spans` has the start and the end of
+    `evidence` are the operations that show the violation and give it its name, or whose value a failed check names.
+    The failure came about between `begin` and `end`, as far as that is known. `spans` has the start and the end of
     each fault that began, by its unit. `aimed` are the units that began at a point of a server's work before `end`.
     """
 
@@ -66,6 +68,17 @@ def has_evidence(result: RunResult, test: Test) -> bool:
     return all(each.index in requested for each in clues_of(result).evidence)
 
 
+def is_named_at_once(result: RunResult) -> bool:
+    """Whether the anomaly gets its name without any answer that comes after the wrong one."""
+    proof = _proof(result)
+    if proof is None or proof.anomaly == LOST:
+        return False
+    newest = max(proof.operations, key=lambda each: (each.index != proof.culprit, each.invoked))
+    if proof.anomaly == STALE and not _first_read(newest, proof, result.history.operations):
+        return False
+    return clues_of(result).end == _end_of(proof.operations)
+
+
 def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation]:
     """The run's operation for each request of a test that repeats the run, by the request's place in the test.
 
@@ -94,9 +107,40 @@ def _failure(result: RunResult, spans: Mapping[int, tuple[int, int]]) -> tuple[S
         # A check looks only after the heal. The work of an operation is most likely lost in the next fault.
         last = _end_of(named)
         return named, min((stop for start, stop in spans.values() if start >= last), default=last)
+    if (proof := _proof(result)) is None:
+        return (), record.ended_at
+    shown = (*proof.operations, *_witnesses(proof, result.history.operations))
+    return shown, _end_of(shown)
+
+
+def _proof(result: RunResult) -> Evidence | None:
     proofs = (evidence for verdict in result.verdicts for evidence in verdict.evidence)
-    proof = next(chain(proofs, named_operations(result.verdicts, result.history)), None)
-    return (proof.operations, _end_of(proof.operations)) if proof and proof.operations else ((), record.ended_at)
+    first = next(chain(proofs, named_operations(result.verdicts, result.history)), None)
+    return first if first is not None and first.operations else None
+
+
+def _witnesses(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Operation]:
+    """The answers beside the evidence that give the anomaly its name. Without them a trial has another cause.
+
+    A write is lost if the next answer lacks it too. A read is stale if somebody has read the writes.
+    """
+    if proof.anomaly == LOST:
+        end = _end_of(proof.operations)
+        yield from islice((each for each in _other_reads(proof, operations) if each.invoked > end), 1)
+    elif proof.anomaly == STALE:
+        yield from filter(None, (_first_read(each, proof, operations) for each in proof.operations))
+
+
+def _first_read(write: Operation, proof: Evidence, operations: Sequence[Operation]) -> Operation | None:
+    """The first read of the value that an operation of the evidence has written."""
+    written = set([*atoms(write.input)][-1:])
+    return next((each for each in _other_reads(proof, operations) if written & {*atoms(each.output)}), None)
+
+
+def _other_reads(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Operation]:
+    """The answered reads of the evidence's key, without the wrong one."""
+    reads = (each for each in operations if each.key == proof.key and each.f in READS)
+    return (each for each in reads if each.outcome == "ok" and each.index != proof.culprit)
 
 
 def _sources(evidence: Sequence[Operation], operations: Sequence[Operation]) -> list[Operation]:

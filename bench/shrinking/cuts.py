@@ -10,13 +10,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.checker import StreamedChecker
 from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.reports.cause import cause, finder_of
 from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test
+from ..driving.preparation import resolve
 from ..run import RunResult
-from .clues import clues_of, operations_of_requests, suspects
-from .steps import Proposals, earlier_end, fewer, whole
+from .clues import clues_of, is_named_at_once, operations_of_requests, suspects
+from .steps import Proposals, earlier_end, fewer, fewer_requests, whole
 
 LEAD: Final = 200 * MILLISECOND
 """For how long before its first fault an excerpt has requests. They open connections, and write the first values."""
@@ -45,6 +48,19 @@ def early_excerpt(result: RunResult, test: Test) -> Iterator[Test]:
     """The test up to its failure, if that saves enough time. `test` repeats the run."""
     if clues_of(result).end - result.record.started_at < test.time - LEAD:
         yield from _excerpt(result, test, 0, 0)
+
+
+def stopped_at_violation(result: RunResult, test: Test) -> Test:
+    """The test, ending at its first violation if that is enough to name the failure. `test` repeats the run."""
+    finder = finder_of(cause(result), result.found_by)
+    follows = any(isinstance(each, StreamedChecker) and each.name == finder for each in resolve(test)[1].checkers)
+    return replace(test, stop_on_violation=True) if follows and is_named_at_once(result) else test
+
+
+def run_to_its_end(result: RunResult) -> Proposals:
+    """The test does not stop at its violation. Only a complete run shows what each fault has done."""
+    if result.test.stop_on_violation:
+        yield replace(result.test, stop_on_violation=False)
 
 
 def searched_end(result: RunResult) -> Proposals:
@@ -106,13 +122,9 @@ def fewer_other_requests(result: RunResult) -> Proposals:
         yield from fewer(others, lambda left: _with_only(test, {*evidence, *left}) if evidence or left else None)
 
 
-def without_each_request(result: RunResult) -> Proposals:
-    """One request is left out. It may be one of the evidence, if another request can show the failure too."""
-    test = _on_time(result)
-    kept = set(range(len(test.requests)))
-    for gone in sorted(kept, reverse=True):
-        if len(kept) > 1 and (yield _with_only(test, kept - {gone})):
-            kept.remove(gone)
+def fewer_of_all_requests(result: RunResult) -> Proposals:
+    """Requests of the evidence are left out too, because other requests may show the failure in their place."""
+    return fewer_requests(_on_time(result))
 
 
 def without_each_fault(result: RunResult) -> Proposals:

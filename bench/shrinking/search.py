@@ -21,14 +21,16 @@ from .cuts import (
     clients_of_same_servers,
     early_excerpt,
     faults_near_failure,
+    fewer_of_all_requests,
     fewer_other_requests,
     late_excerpt,
     plain_faults,
     requests_near_evidence,
+    run_to_its_end,
     searched_end,
     shorter_run,
+    stopped_at_violation,
     without_each_fault,
-    without_each_request,
 )
 from .recorded import chosen
 from .steps import (
@@ -225,6 +227,8 @@ def shrink(
             else:
                 _in_rounds(search, result, _rounds_of_a_service(result) if is_service else ROUNDS)
             search.left, search.out_of_time, test = POLISH * cost, over, None
+            if is_costly and not result.test.stop_on_violation:
+                search.take(run_to_its_end, 0)
             while search.result is not None and test != (test := search.result.test):
                 if is_costly:
                     search.take(without_each_fault, 0)
@@ -281,14 +285,16 @@ def _in_few_trials(search: Search, result: RunResult) -> None:
         return
     search.take_each(faults_near_failure, plain_faults, searched_end)
     search.repeat(shorter_run, requests_near_evidence)
-    search.repeat(_of_test(much_fewer_faults), fewer_other_requests, shorter_run)
-    search.take_each(without_each_request, clients_of_same_servers, _of_test(simpler_values))
+    search.take_each(_of_test(much_fewer_faults), fewer_other_requests)
+    search.repeat(shorter_run, fewer_of_all_requests, without_each_fault)
+    search.take_each(clients_of_same_servers, _of_test(simpler_values))
 
 
 def _first_attempts(result: RunResult) -> Iterator[tuple[Sequence[Test], int]]:
     """Tests that may repeat the failure of a costly run, the cheapest first, and how many other seeds each gets."""
     wholes = list(chosen(result))
     if whole := next((test for test in wholes if has_evidence(result, test)), None):
+        whole = stopped_at_violation(result, whole)
         early = list(early_excerpt(result, whole))
         for late in late_excerpt(result, whole):
             # Together, its trials cost no more than one trial from the start.

@@ -9,15 +9,16 @@ import msgspec
 import pytest
 from stored_plans import stored
 
-from splitbrain import Fault, RunResult, Test, run
+from splitbrain import Fault, History, RunResult, Test, check, run
 from splitbrain.bench.shrinking import search, workers
+from splitbrain.bench.shrinking.clues import clues_of, is_named_at_once
 from splitbrain.bench.shrinking.cuts import (
     clients_of_same_servers,
     early_excerpt,
     faults_near_failure,
+    fewer_of_all_requests,
     late_excerpt,
     requests_near_evidence,
-    without_each_request,
 )
 from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.bench.shrinking.search import Search, renumbered, shrink
@@ -130,10 +131,10 @@ def test_a_request_that_waited_for_its_client_keeps_the_time_at_which_it_was_mad
     """All requests are planned for the start, so each waits for the one before. Alone, it would come at once."""
     whole = next(chosen(stale))
     waited = run(msgspec.structs.replace(whole, requests=[replace(each, at=0) for each in whole.requests]))
-    first = next(without_each_request(waited))
+    first = next(fewer_of_all_requests(waited))
     made = [each.invoked - waited.record.started_at for each in waited.history.operations]
     assert len({*made}) > len(made) / 2
-    assert sum(each.at in made and each.at > 0 for each in first.requests) > len(made) / 2
+    assert sum(each.at in made and each.at > 0 for each in first.requests) > len(made) / 4
 
 
 def test_a_fault_after_the_failure_is_left_out_at_once(stale: RunResult) -> None:
@@ -142,3 +143,32 @@ def test_a_fault_after_the_failure_is_left_out_at_once(stale: RunResult) -> None
     repeat = run(msgspec.structs.replace(whole, schedule=(*whole.schedule, late), time=whole.time + 3 * SECOND))
     assert 999 in {each.unit for each in repeat.record.effects if each.started}
     assert late not in next(faults_near_failure(repeat)).schedule
+
+
+def test_trials_end_at_the_violation_but_the_smallest_run_is_complete(stale: RunResult) -> None:
+    told: list[RunResult] = []
+    smallest = shrink(stale, cause, tell=told.append, hurry=lambda: len(told) > 0).result
+    assert "stopped at the first violation" in told[0].record.sentence
+    assert smallest is not None
+    assert (smallest.test.stop_on_violation, cause(smallest)) == (False, cause(stale))
+    assert smallest.record.healed_at is not None
+
+
+@pytest.mark.parametrize(("later", "anomaly"), [((2, 2), "stale read"), ((1, 1), "lost write")])
+def test_the_clues_have_the_later_read_that_names_the_anomaly(
+    stale: RunResult, later: tuple[int, ...], anomaly: str
+) -> None:
+    """Two writes are followed by a read of the first value, and by the `later` reads."""
+    steps = [("write", 1), ("write", 2), *(("read", value) for value in (1, *later))]
+    events = [
+        {"process": 0, "type": kind, "f": f, "key": "x", "value": value, "time": 2 * place + step}
+        for place, (f, value) in enumerate(steps)
+        for step, kind in enumerate(("invoke", "ok"))
+    ]
+    history = History.from_records(events)
+    verdict = check(history, model="register")
+    result = replace(stale, history=history, verdicts=(verdict,))
+    assert verdict.evidence[0].anomaly == anomaly
+    assert {each.index for each in clues_of(result).evidence} >= {1, 2, 3}
+    assert clues_of(result).end == history.operations[3].completed
+    assert not is_named_at_once(result)
