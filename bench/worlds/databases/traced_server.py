@@ -131,7 +131,9 @@ class TracedServer(Server):
                 raise ContractError(f"{function.__name__} for {self.name}: {error}") from error
 
     def _ran(self, done: Slice, lasts: int) -> None:
-        self._relay.collect(self._simulation.now + lasts, self.machine.wake)
-        self._assertions.look(lasts)
-        if self.log_times is not None:
-            self.log_times.look(self._simulation.now + lasts)
+        end = self._simulation.timers.now + lasts
+        self._relay.collect(end, self.machine.wake)
+        if done.has_written:
+            self._assertions.look(lasts)
+            if self.log_times is not None:
+                self.log_times.look(end)

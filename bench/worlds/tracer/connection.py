@@ -166,6 +166,10 @@ class End:
 
     def watch(self) -> None:
         """Tell the epoll object what this end waits for now."""
+        if self._events == select.EPOLLIN and not (
+            self._arrived or self._was_stopped or self._has_sent_fin or self.is_closed
+        ):
+            return  # It goes on reading, as after nearly each packet.
         events, poll = 0 if self.is_closed else self.awaited(), self._ends.poll
         if events == self._events:
             return
@@ -221,7 +225,7 @@ class End:
     def _flush(self) -> None:
         """Give the program the packets for which it has room."""
         now = self._ends.timers.now
-        while self._writes:
+        while self._arrived and self._writes:
             flag, data = self._arrived.popleft()
             if flag is Flag.DATA:
                 if rest := self._write(data):

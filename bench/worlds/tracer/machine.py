@@ -42,10 +42,11 @@ class Machine:
         """Is set if the calls on its files are kept."""
         self._simulation = simulation
         self._tracer = simulation.tracer
+        self._timers = simulation.timers
         self._ran = ran
         self._address = address
-        self._clock = WrongClock(simulation.clock)
-        self._input = bytearray()
+        self._clock = WrongClock(simulation.timers)
+        self._input = b""
         self._sites = Sites()
         self._free = 0
         """When its last slice ends, or its programs begin."""
@@ -70,7 +71,7 @@ class Machine:
             self._tracer.start(
                 self.number, command, directory, log, seed, simulation.epoch, self._address, environment, self.look
             )
-            self._free = self._time + self.number * APART + seed % APART
+            self._free = self._clock.monotonic + self.number * APART + seed % APART
         self.up, self.code, self._sites = True, None, Sites()
 
     def write(self, data: bytes) -> None:
@@ -80,7 +81,7 @@ class Machine:
 
     def wake(self) -> None:
         """Plan a slice as soon as possible, because one of its sockets has become ready."""
-        now = self._time
+        now = self._clock.monotonic
         self._plan(max(now, self._free), now)
 
     def terminate(self) -> None:
@@ -101,7 +102,7 @@ class Machine:
             self.file_calls.kill()
         self.up = self.paused = self._is_before_moment = False
         self.code = self._wakes = None
-        self._input.clear()
+        self._input = b""
 
     def release(self) -> list[int]:
         """Stop its processes for good, so that a debugger can attach. Returns their ids."""
@@ -135,19 +136,16 @@ class Machine:
         self._clock.step += step
         self._run()
 
-    @property
-    def _time(self) -> int:
-        """The time of its monotonic clock, which drifts but does not jump."""
-        return self._clock.now - self._clock.step
-
     def _delay(self, time: int, now: int) -> int:
         """How long it takes until its monotonic clock, which shows `now`, shows this time."""
-        return self._clock.takes(time - now) if time > now else 0
+        if time <= now:
+            return 0
+        return self._clock.takes(time - now) if self._clock.gain else time - now
 
     def _plan(self, time: int, now: int) -> None:
         if self._wakes is None or time < self._wakes:
             self._wakes = time
-            self._simulation.timers.call(self._delay(time, now), self._run_if_planned, time)
+            self._timers.call(self._delay(time, now), self._run_if_planned, time)
 
     def _run_if_planned(self, time: int) -> None:
         if self._wakes == time:
@@ -161,27 +159,29 @@ class Machine:
         if self._is_before_moment:  # a kill may wait for that moment
             self._is_due = True
             return
-        now, wall = self._time, self._simulation.epoch + self._clock.step
-        done = self._tracer.advance(self.number, max(now, self._free), wall, bytes(self._input), self._stops)
-        self._input.clear()
-        self._free, self.code = done.time, done.code
-        self._simulation.note(self.name, done)
+        now, wall = self._clock.monotonic, self._simulation.epoch + self._clock.step
+        done = self._tracer.advance(self.number, max(now, self._free), wall, self._input, self._stops)
+        self._input, self._free, self.code = b"", done.time, done.code
+        if done.forced or done.remarks:
+            self._simulation.note(self.name, done)
         lasts = self._delay(done.time, now)
         if self.file_calls is not None:
-            self.file_calls.end_slice(done.moment and done.moment[0], self._simulation.now + lasts)
+            self.file_calls.end_slice(done.moment and done.moment[0], self._timers.now + lasts)
         self._ran(done, lasts)
         for number in done.woken:
-            self._simulation.timers.call(lasts, self._simulation.wakes[number])
+            self._timers.call(lasts, self._simulation.wakes[number])
         if done.moment is not None:
             self._is_before_moment, self._is_due = True, False
-            self._simulation.timers.call(lasts, self._pass_moment, *done.moment, self.starts)
+            self._timers.call(lasts, self._pass_moment, *done.moment, self.starts)
         if done.next is not None:
             self._plan(done.next, now)
 
     def _stops(self, step: Step, time: int, extent: Extent) -> bool:
         stops = self._simulation.at_point(self.name, self._sites.point(step, time))
         if self.file_calls is not None:
-            self.file_calls.add(step, extent, self._simulation.now + self._delay(time, self._time), is_stopped=stops)
+            self.file_calls.add(
+                step, extent, self._timers.now + self._delay(time, self._clock.monotonic), is_stopped=stops
+            )
         return stops
 
     def _pass_moment(self, moment: Moment, type_: str, starts: int) -> None:

@@ -5,6 +5,9 @@ from enum import Enum
 from random import Random
 from typing import Final, NamedTuple, Protocol
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND
 
@@ -16,7 +19,7 @@ SLOWEST: Final = MILLISECOND // 2
 """The bounds of the time that a packet takes between two machines, without faults."""
 
 
-class Flag(Enum):
+class Flag(bytes, Enum):
     """The kinds of packets of a connection, named as in TCP."""
 
     SYN = b"S"
@@ -52,7 +55,7 @@ class Receiver(Hashable, Protocol):
     def receive(self, flag: Flag, data: bytes) -> None: ...
 
 
-class Packet(NamedTuple):
+class Packet(Struct, frozen=True):
     receiver: Receiver
     flag: Flag
     data: bytes = b""
@@ -197,17 +200,17 @@ class Wire(Link):
             self._deliver(packet)
             return None
         if size:
-            self._deliver(packet._replace(data=data[:size]))
+            self._deliver(replace(packet, data=data[:size]))
         self._paces = True
         self._timers.call(max(self.valve.free - now, MILLISECOND), self._go_on)
-        return packet._replace(data=data[size:])
+        return replace(packet, data=data[size:])
 
     def _go_on(self) -> None:
         self._paces = False
         self._release()
 
     def _deliver(self, packet: Packet) -> None:
-        self._note(packet.flag.value + packet.data)
+        self._note(packet.flag + packet.data)
         if self._tap is not None:
             self._tap.arrived(packet)
         packet.receiver.receive(packet.flag, packet.data)

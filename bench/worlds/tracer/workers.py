@@ -207,7 +207,7 @@ class SimulatedMailbox(Mailbox[T]):
         line.heard = None
 
     def get(self, timeout: float | None) -> T | None:
-        self._clock.wait(timeout, lambda: self._has_rung or len(self))
+        self._clock.wait(timeout, lambda: self._has_rung or self._events)
         self._has_rung = False
         return self.take()
 

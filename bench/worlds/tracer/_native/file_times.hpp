@@ -18,9 +18,14 @@ struct FileTimes {
 };
 
 inline std::map<Inode, FileTimes> file_times;
+inline bool has_changed_file = false;  // in the present slice
 
 inline FileTimes& times_of(const struct stat& file) { return file_times[{file.st_dev, file.st_ino}]; }
-inline void note_change(const struct stat& file) { times_of(file).modified = shown_by(CLOCK_REALTIME); }
+
+inline void note_change(const struct stat& file) {
+    times_of(file).modified = shown_by(CLOCK_REALTIME);
+    has_changed_file = true;
+}
 
 // When a file was made, in real time; 0 if its file system does not say.
 inline Time birth_of(int directory, const char* name) {
