@@ -7,10 +7,13 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from splitbrain.checkers.checker import StreamedChecker
+from splitbrain.errors import SplitbrainError
 from splitbrain.reports.words import duration, variant
 
-from ..definition import arguments
+from ..definition import arguments, catalogue
 from ..definition.test import OPTIONS, Test
+from ..worlds.choice import kind_of_test
 from .job import Job
 from .row import Repeat, Row
 
@@ -49,7 +52,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         """The test of that number; they are counted from 0."""
         more, place = divmod(number, len(self.tests))
         job = self.tests[place]
-        return replace(job, number=number, test=replace(job.test, seed=job.test.seed + more))
+        return replace(job, number=number, test=ending_early(replace(job.test, seed=job.test.seed + more)))
 
     def job_of(self, row: Row) -> Job:
         """The job that repeats the run of a row."""
@@ -63,6 +66,24 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         """The tests that are still to be run."""
         numbers = count() if self.size is None else range(self.size)
         return (self.job(number) for number in numbers if number not in done)
+
+
+def ending_early(test: Test) -> Test:
+    """The test, healed at its first violation if it runs simulated servers and a checker can tell so early.
+
+    The rest of such a run would cost seconds, and so would the rest of each repeat.
+    """
+    kind = kind_of_test(test)
+    if not (kind.costly and kind.repeatable) or test.stop_on_violation or test.requests:
+        return test
+    try:
+        system = catalogue.system(test.system, test.world, test.workload, test.options)
+        checkers = catalogue.workload(test.workload, system).checkers
+    except SplitbrainError:  # The run will say so.
+        return test
+    return (
+        replace(test, heal_on_violation=True) if any(isinstance(each, StreamedChecker) for each in checkers) else test
+    )
 
 
 def _differences(test: Test, tests: Sequence[Test]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from ..campaign.aimed_jobs import AimedJobs
 from ..campaign.in_process import Here
 from ..campaign.job import Job
 from ..campaign.loop import work_off
-from ..campaign.plan import Plan
+from ..campaign.plan import Plan, ending_early
 from ..campaign.pool import Pool
 from ..campaign.row import Row
 from ..definition import catalogue
@@ -122,7 +122,7 @@ class Search:
         """Where a run was kept. One that was interrupted before it had a result cannot say which name it took."""
         if row.directory:
             return [Path(row.directory)]
-        test = replace(self._first.test, seed=row.seed, options=row.options, plan=row.plan)
+        test = replace(ending_early(self._first.test), seed=row.seed, options=row.options, plan=row.plan)
         wanted = place(self._series.runs, self._campaign, test)
         return list(wanted.parent.glob(f"{wanted.name}*"))
 

@@ -9,6 +9,8 @@ from msgspec.structs import replace as changed
 from traced import needs_tracer
 
 from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run
+from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.campaign.plan import Plan
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.cli.simulator_hint import simulator_hint
 from splitbrain.bench.inquiry import rerun
@@ -64,6 +66,39 @@ def test_a_failure_from_python_replays_on_the_command_line(
     printed = capsys.readouterr().out
     assert "the event logs are equal" in printed
     assert "replays it exactly" in printed
+
+
+def in_series(test: Test) -> Test:
+    return Plan(tests=(Job(test=test),)).job(0).test
+
+
+@pytest.mark.slow
+def test_a_run_of_a_series_is_healed_at_its_first_violation(tmp_path: Path) -> None:
+    kill = Fault(unit=0, family="kill", at=SECOND, lasts=SECOND, on="n1")
+    test = Test("variants:forgetful", **SHORT | {"schedule": [kill], "time": "8s"})
+    whole, early = run(test), run(in_series(test), tmp_path / "run")
+    assert early.record.ended_at < 4 * SECOND < whole.record.ended_at
+    assert early.verdicts[0].evidence[0].anomaly == whole.verdicts[0].evidence[0].anomaly == "lost write"
+    assert early.record.again == "replays it exactly"
+
+
+@pytest.mark.slow
+def test_a_run_of_a_series_that_passes_is_the_whole_run() -> None:
+    test = Test("variants:plain", **SHORT)
+    whole, watched = run(test), run(in_series(test))
+    assert watched.record.event_log == whole.record.event_log
+    assert "--heal-on-violation" in watched.record.command
+
+
+@pytest.mark.parametrize(
+    ("system", "given"),
+    [("raft", {}), ("etcd", {"world": "local"}), ("etcd", {"world": "simulated", "workload": "set"})],
+)
+def test_a_series_changes_no_test_that_is_cheap_or_in_real_time_or_judged_only_at_its_end(
+    system: str, given: dict[str, Any]
+) -> None:
+    test = Test(system, seed=1, **given)
+    assert in_series(test) == test
 
 
 @pytest.mark.slow
