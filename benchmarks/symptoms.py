@@ -37,9 +37,9 @@ def compacted_deletion(run: RunResult) -> bool:
     return any(change.f == "delete" and change.output in compacted for change in missed)
 
 
-def lost_in_kill(run: RunResult) -> bool:
-    """An element is lost that was added in the last second before a kill."""
-    return _lost_before(run, "kill", SECOND)
+def lost_in_crash(run: RunResult) -> bool:
+    """An element is lost that was added in the last second before a kill or a power failure."""
+    return _lost_before(run, "kill", SECOND) or _lost_before(run, "power", SECOND)
 
 
 def lost_in_power_failure(run: RunResult) -> bool:

@@ -121,8 +121,9 @@ def test_a_missed_deletion_needs_a_compaction_at_its_revision(compacted, is_the_
 
 def test_a_lost_element_needs_its_fault():
     rows = (1, 2, "add", None, 1, None), (10, 11, "add", None, 2, None), (200, 201, "read", None, None, (1,))
-    assert symptoms.lost_in_kill(failed("set", *rows, fault=("kill", 11, 12)))
-    assert not symptoms.lost_in_kill(failed("set", *rows, fault=("kill", 30, 31)))
+    assert symptoms.lost_in_crash(failed("set", *rows, fault=("kill", 11, 12)))
+    assert symptoms.lost_in_crash(failed("set", *rows, fault=("power", 11, 12)))
+    assert not symptoms.lost_in_crash(failed("set", *rows, fault=("kill", 30, 31)))
     assert symptoms.lost_in_power_failure(failed("set", *rows, fault=("power", 30, 31)))
     assert not symptoms.lost_in_power_failure(failed("set", *rows, fault=("kill", 30, 31)))
 
