@@ -1,9 +1,10 @@
 """The CPU time and the memory of simulated runs, beside those of another version of Splitbrain.
 
-    python benchmarks/side_by_side.py OTHER_PYTHON [--seeds 1] [--time 10s] [SYSTEM...]
+    python benchmarks/side_by_side.py OTHER_PYTHON [--seeds 1] [--time 10s] [--repeats 0] [SYSTEM...]
 
 OTHER_PYTHON is the Python of an environment with the other version. The two versions take turns, and each run is a
 new process. Its CPU seconds include the tracer, the servers and the clients. Its memory is that of the largest process.
+With `--repeats`, this version runs each seed so many more times, and the last column counts the equal runs.
 """
 
 import os
@@ -52,18 +53,19 @@ def measure(python: str, test: dict[str, object]) -> Measured:
 @click.command(help=__doc__)
 @click.option("--seeds", default=1, type=click.IntRange(1), help="The number of seeds for each system.")
 @click.option("--time", help="The length of the fault phase. [default: that of a run]")
+@click.option("--repeats", default=0, type=click.IntRange(0), help="The number of repeats of each run.")
 @click.argument("other", type=click.Path(exists=True, dir_okay=False, executable=True))
 @click.argument("systems", nargs=-1)
-def main(seeds: int, time: str | None, other: str, systems: tuple[str, ...]) -> None:
+def main(seeds: int, time: str | None, repeats: int, other: str, systems: tuple[str, ...]) -> None:
     ratios = []
-    click.echo("| system | seed | other version | this version | times as fast | same run |\n" + "|---" * 6 + "|")
+    click.echo("| system | seed | other version | this version | times as fast | equal repeats |\n" + "|---" * 6 + "|")
     for system in systems or SYSTEMS:
         for seed in range(1, seeds + 1):
             test: dict[str, object] = {"system": system, "seed": seed} | ({"time": time} if time else {})
             before, after = measure(other, test), measure(sys.executable, test)
             ratios.append(before.cpu / after.cpu)
-            same = "yes" if before.event_log == after.event_log else "no"
-            click.echo(f"| {system} | {seed} | {before} | {after} | {ratios[-1]:.2f} | {same} |")
+            equal = sum(measure(sys.executable, test).event_log == after.event_log for _ in range(repeats))
+            click.echo(f"| {system} | {seed} | {before} | {after} | {ratios[-1]:.2f} | {equal} of {repeats} |")
     click.echo(f"\ngeometric mean: {geometric_mean(ratios):.2f} times as fast")
 
 
