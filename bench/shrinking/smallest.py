@@ -25,8 +25,8 @@ from .search import shrink
 
 EVENTS_PER_SECOND: Final = 10_000
 """A run with more events for each second of the time limit is not shrunk: too few attempts would fit in."""
-OPERATIONS_PER_SECOND: Final = 25
-"""The same for the operations of a costly run."""
+OPERATIONS_PER_SECOND: Final = 50
+"""The same for the operations of a costly run. Even etcd repeats a whole run of that size within the limit."""
 HURRY: Final = 0.8
 """After this share of the time, the search only removes faults that are not needed."""
 

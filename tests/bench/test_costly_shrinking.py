@@ -22,6 +22,7 @@ from splitbrain.bench.shrinking.cuts import (
 )
 from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.bench.shrinking.search import Search, renumbered, shrink
+from splitbrain.bench.shrinking.smallest import is_too_costly
 from splitbrain.bench.worlds.choice import kind_of_test
 from splitbrain.bench.worlds.processes.throttling import tree
 from splitbrain.reports.cause import cause
@@ -172,3 +173,9 @@ def test_the_clues_have_the_later_read_that_names_the_anomaly(
     assert {each.index for each in clues_of(result).evidence} >= {1, 2, 3}
     assert clues_of(result).end == history.operations[3].completed
     assert not is_named_at_once(result)
+
+
+def test_a_minute_is_enough_to_begin_with_a_default_run_of_servers() -> None:
+    """Such a run has about 1,500 operations, and more if its outages are long."""
+    test = Test("redis", world="simulated", seed=1)
+    assert (is_too_costly(test, 2_000, seconds=60), is_too_costly(test, 2_000, seconds=10)) == (False, True)
