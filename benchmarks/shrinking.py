@@ -1,6 +1,6 @@
 """How small failing runs get: a table of planted bugs, with a row for each failing run.
 
-    python benchmarks/shrinking.py [--runs N] [SYSTEM/BUG | RUN_DIRECTORY]...
+    python benchmarks/shrinking.py [--runs N] [SYSTEM/BUG...]
 
 Of each run it says how many faults began and how many operations there were, in it and in the smallest test found, and
 the CPU time (seconds) of the run and of the search. All operations of `history.jsonl` are counted. Medians stand at the
@@ -8,26 +8,22 @@ end.
 
 From each smallest test a test for pytest is written, which has to fail, and to pass without the bug. Exits with 1 if
 one does not.
-
-A run directory, such as that of a simulated server, is repeated and shrunk. Its times include all processes.
 """
 
 import argparse
 import re
 import sys
+import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count, islice
-from pathlib import Path
 from statistics import median
 
 from splitbrain import Test, run
-from splitbrain.bench.directories.directory import read_plan, read_recorded
-from splitbrain.bench.run import Recording, RunResult
+from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.reports.cause import cause
-from splitbrain.support.processor_time import processor_time
 
 BUGS = (
     "broadcast/no-resend",
@@ -67,22 +63,20 @@ class Row:
 
 
 def rows(name: str, runs: int) -> Iterator[Row]:
-    """The first failing runs of a bug, or the run in a directory."""
-    if (path := Path(name, "test.json")).is_file():
-        return filter(None, [row(name, read_recorded(path.parent).test, Recording(read_plan(path.parent), ""))])
+    """The first failing runs of a bug."""
     system, _, bug = name.partition("/")
     return islice(filter(None, (row(name, Test(system=system, bug=bug, seed=seed)) for seed in count())), runs)
 
 
-def row(name: str, test: Test, recording: Recording | None = None) -> Row | None:
+def row(name: str, test: Test) -> Row | None:
     """What becomes of a test, None if it does not fail."""
-    begun = processor_time()
-    before = run(test, recording=recording)
-    ran = processor_time()
+    begun = time.process_time()
+    before = run(test)
+    ran = time.process_time()
     if not before.found_by:
         return None
     after = shrink(before, cause).result
-    searched = processor_time()
+    searched = time.process_time()
     small = after or before
     return Row(
         name,
@@ -90,7 +84,7 @@ def row(name: str, test: Test, recording: Recording | None = None) -> Row | None
         (faults(before), faults(small)),
         (len(before.history), len(small.history)),
         (ran - begun, searched - ran),
-        "nothing smaller was found" if after is None else "" if recording else wrong_with(emitted(after)),
+        "nothing smaller was found" if after is None else wrong_with(emitted(after)),
     )
 
 
