@@ -35,7 +35,7 @@ LINE: Final = 88
 WHY_ORIGINAL: Final = (
     "The shrunk test fails only with its exact timing. Another version of the server has another timing, so it may "
     "pass that test and still have the bug. The original run has many more chances to show the bug. To be surer of a "
-    "fix, also try more seeds (--seeds 20):"
+    "fix, also search again, with --until-failure:"
 )
 
 Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim
