@@ -100,7 +100,7 @@ def command(
         result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
         return result.exit_code, lambda: result_document(result)
     require_folder(junit)
-    series = Series(runs_dir, seeds or (SEARCHED if until_failure else 1), until_failure)
+    series = Series(test.system, runs_dir, seeds or (SEARCHED if until_failure else 1), until_failure)
     run_many(requested.job(test), series, drawn)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:

@@ -15,6 +15,7 @@ from splitbrain.reports.summary import TONES, Line
 from ..campaign.row import NOT_STARTED, Row
 from ..campaign.tally import Tally
 from ..campaign.words import counted, totals
+from ..definition.catalogue import declared_name
 from ..directories.directory import link_latest
 from ..exits import INVALID, NOT_A_PASS, worst
 from .terminal import announce, rows, show
@@ -31,9 +32,9 @@ class Series:
     failed, and `has_failed` is set as soon as any test has failed, so that no further test begins.
     """
 
-    def __init__(self, runs: Path, seeds: int, until_failure: bool) -> None:
+    def __init__(self, system: str, runs: Path, seeds: int, until_failure: bool) -> None:
         self.seeds = seeds
-        self.tally = Tally(keep=3)
+        self.tally = Tally(keep=3, names={system: declared_name(system)})
         self.failure: Row | None = None
         self.has_failed = False
         self.printed = 0

@@ -120,8 +120,11 @@ def _message(result: RunResult, runs: Path) -> Iterator[str]:
         shrinking = replay_command(kept.directory, "shrink")
         yield from ("Keep it as a test:", f"  {shrinking} --emit-test test_{subject(kept)}.py")
     if kept.test != result.test:
-        yield f"Shrunk from {len(result.history)} to {counted(len(kept.history), 'operation')}. The original run:"
-        yield f"  {result.record.command}"
+        shrunk = f"Shrunk from {len(result.history)} to {counted(len(kept.history), 'operation')}."
+        if result.test.plan is None:
+            yield from (f"{shrunk} The original run:", f"  {result.record.command}")
+        else:  # A whole plan is too long for a line.
+            yield shrunk
 
 
 def _again(result: RunResult) -> tuple[str, str]:
