@@ -48,7 +48,7 @@ class Container:
                 link = made[home] / os.path.relpath(mount.target, home)
                 link.parent.mkdir(parents=True, exist_ok=True)
                 link.symlink_to(mount.source)
-            elif mount.kind in ("bind", "rbind", "copy", "folder"):
+            elif mount.kind in ("bind", "readonly", "copy", "folder"):
                 listed += (mount.kind, mount.name or f"{name} {mount.source}", mount.source, mount.target)
             else:
                 _make(mount, place)

@@ -25,7 +25,8 @@ OWN: Final = ""
 class Mount(NamedTuple):
     """Files at `target` in a container. Mounts with the same `name` show the same files.
 
-    - bind, rbind: the files at `source`, without or with the mounts below it
+    - bind: the files at `source`
+    - readonly: the files at `source` and the mounts below it, which cannot be changed
     - copy: the files at `source`, with changes that stay in memory
     - disk: a folder on the simulated disk, which begins with the files at `source`, if there is one
     - empty, memory: a new folder, which for `memory` each start empties
@@ -34,7 +35,7 @@ class Mount(NamedTuple):
     - link: a symbolic link to `source`, in an empty folder
     """
 
-    kind: Literal["bind", "rbind", "copy", "disk", "empty", "memory", "folder", "file", "text", "link"]
+    kind: Literal["bind", "readonly", "copy", "disk", "empty", "memory", "folder", "file", "text", "link"]
     source: str
     target: str
     name: str = OWN
@@ -118,7 +119,7 @@ def _of_the_run() -> Iterator[Mount]:
 
 
 def _this_machine(wanted: Sequence[Mount]) -> Iterator[Mount]:
-    """The folders of this machine, with room for further mounts. They are copies, wherever Linux can make one."""
+    """The folders of this machine, with room for further mounts. They are copies if possible, or else read-only."""
     temporary = [each for each in ("/tmp", "/var/tmp") if os.path.realpath(each) == each and os.path.isdir(each)]
     covered = [*OF_THE_RUN, "/run", *temporary]
     covers = [*covered, *(each.target for each in wanted if each.kind != "folder")]
@@ -136,12 +137,24 @@ def _this_machine(wanted: Sequence[Mount]) -> Iterator[Mount]:
             elif entry.is_dir() and any(_is_below(each, path) for each in missing):
                 yield from entries(entry)
             elif entry.is_dir():
-                yield Mount("copy" if _can_be_copied(path, systems) else "rbind", path, path)
+                yield Mount("copy" if _can_be_copied(path, systems) else "readonly", path, path)
             elif entry.is_file() and folder != Path("/"):
-                yield Mount("bind", path, path)
+                yield Mount("readonly", path, path)
 
     yield from (Mount("empty", "", "/"), Mount("folder", "", "/run"), *entries(Path("/")))
-    yield from (Mount("copy", each, each) for each in temporary)
+    for folder in temporary:
+        yield from _temporary(folder, systems)
+
+
+def _temporary(folder: str, systems: Mapping[str, str]) -> Iterator[Mount]:
+    """A folder such as /tmp must be writable. If it cannot be copied, it keeps only the folders that hold programs."""
+    if _can_be_copied(folder, systems):
+        yield Mount("copy", folder, folder)
+        return
+    yield Mount("empty", "", folder)
+    inner = (PurePosixPath(each).relative_to(folder).parts for each in os.get_exec_path() if _is_below(each, folder))
+    for path in filter(os.path.isdir, sorted({os.path.join(folder, parts[0]) for parts in inner if parts})):
+        yield Mount("copy" if _can_be_copied(path, systems) else "readonly", path, path)
 
 
 def _file_systems() -> dict[str, str]:

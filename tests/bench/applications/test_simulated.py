@@ -1,5 +1,6 @@
 """Applications in the simulator. Their services and tests are shell scripts that share the volume /shared."""
 
+import os
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -10,6 +11,7 @@ from compose_files import layer, programs, save, write
 from traced import needs_tracer
 
 from splitbrain import ContractError, Fault, RunResult, run
+from splitbrain.bench.applications import mounts
 from splitbrain.bench.cli import main
 
 pytestmark = [needs_tracer, pytest.mark.slow]
@@ -216,3 +218,18 @@ def test_a_bundled_workload_judges_a_database_of_the_file(project: Path, install
     result = simulated(project, {"compose.yaml": compose}, workload="set", schedule=[kill], rate=10)
     assert result.grade == "invalid"
     assert "lost" in result.record.sentence
+
+
+def test_a_folder_that_cannot_be_copied_is_not_written(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Linux puts no overlay on a folder with mounts below it. Then /tmp is empty, and other folders are read-only."""
+    real, programs_folder = mounts._file_systems(), project.parent / "programs"
+    monkeypatch.setattr(mounts, "_file_systems", lambda: real | {"/tmp/stick": "vfat", "/usr/stick": "vfat"})
+    write(programs_folder, {"tests/greet": "echo hello"})
+    monkeypatch.setenv("PATH", f"{programs_folder}/tests:{os.environ['PATH']}")
+    service = (
+        f"sh -c 'greet; touch /tmp/own {programs_folder}/new; ls /tmp/own; test -w /usr || echo kept; sleep 10000'"
+    )
+    compose = f'services: {{app: {{build: ., command: "{service}"}}}}'
+    result = simulated(project, {"compose.yaml": compose, "tests/anytime_a": ":"})
+    assert log_of(result, "app1") == ["hello", "/tmp/own", "kept"]
+    assert not (programs_folder / "new").exists()

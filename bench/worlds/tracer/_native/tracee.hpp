@@ -19,6 +19,9 @@
 #define SYS_pidfd_send_signal 424
 #define SYS_io_uring_setup 425
 #endif
+#ifndef SYS_mount_setattr
+#define SYS_mount_setattr 442
+#endif
 #ifndef SYS_open_tree
 #define SYS_open_tree 428
 #define SYS_move_mount 429

@@ -2,7 +2,8 @@
 // `unshare --map-root-user --root FILE`. From then on it may take any user's id, and give files to any user.
 //
 // The file has four texts for each mount, each ended by a zero: kind, name, source and target. The kinds are:
-//   bind, rbind  the source, without or with the mounts below it
+//   bind         the source
+//   readonly     the source and the mounts below it, which cannot be changed
 //   copy         a folder whose changes stay in memory; all mounts with the same name show the same changes
 //   folder       no mount, but a folder that must exist
 #pragma once
@@ -48,8 +49,15 @@ inline Descriptor detached(const Mount& wanted) {
     constexpr unsigned as_clone = 1, with_mounts_below = 0x8000;
     if (wanted.kind == "folder") return {};
     std::string source = wanted.kind == "copy" ? copy_for(wanted) : wanted.source;
-    unsigned flags = as_clone | O_CLOEXEC | (wanted.kind == "rbind" ? with_mounts_below : 0);
-    return Descriptor(check(syscall(SYS_open_tree, AT_FDCWD, source.c_str(), flags), source + " cannot be mounted"));
+    bool is_readonly = wanted.kind == "readonly";
+    unsigned flags = as_clone | O_CLOEXEC | (is_readonly ? with_mounts_below : 0);
+    Descriptor tree(check(syscall(SYS_open_tree, AT_FDCWD, source.c_str(), flags), source + " cannot be mounted"));
+    if (is_readonly) {
+        uint64_t attributes[4] = {1};  // a `mount_attr` that sets MOUNT_ATTR_RDONLY
+        check(syscall(SYS_mount_setattr, *tree, "", AT_EMPTY_PATH | with_mounts_below, attributes, sizeof attributes),
+              source + " cannot be made read-only (that needs Linux 5.12)");
+    }
+    return tree;
 }
 
 // Makes the target, and mounts the tree there if there is one.
