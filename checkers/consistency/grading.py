@@ -94,7 +94,10 @@ def _graded(history: History, model: Model, budget: Budget, suspects: Collection
         for register, graph in registers.values():
             broken += find_broken(register, graph, [(each.guarantees, each.order) for each in broken])
     found = _sequential(model, history, registers, deadline)
+    if found.validity is Validity.VALID and history.labels.anonymous:  # Such operations fit almost any order.
+        found = Sequential(Validity.UNKNOWN, "there are operations without a client")
     alone = found.validity is not Validity.VALID and found.scope == "all keys" and not left_out
+    alone = alone and not history.labels.anonymous
     return Graded(
         model,
         found,

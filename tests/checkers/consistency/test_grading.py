@@ -141,3 +141,10 @@ def test_recorded_histories(real_data: Path, name: str, expected: str) -> None:
     model = infer(history)
     verdict = linearizable(model).check(history, Budget())
     assert headline(grade(history, model, Budget(), suspects(verdict))).startswith(f"{expected};")
+
+
+def test_operations_without_clients_are_not_called_sequentially_consistent(tmp_path: Path) -> None:
+    path = tmp_path / "history.csv"
+    path.write_text("op,key,value,start,end\nwrite,x,1,0,1\nwrite,x,2,2,3\nread,x,1,4,5\n")
+    history = load(path)
+    assert headline(grade(history, infer(history), Budget())).startswith("not linearizable; not known whether")
