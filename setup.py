@@ -21,6 +21,7 @@ MOST_COMPILERS = 4
 """Each takes about half a gigabyte of memory."""
 DATA = [
     "README.md",
+    "TEACHING.md",
     "*.c",
     "*.h",
     "entry_points/*",
