@@ -123,7 +123,10 @@ def _announce_services(test: Test) -> None:
 
 
 def _junit(name: str, tally: Tally, interrupted: bool) -> str:
-    return junit_of(name, Triage(tally, causes_of(tally, _place_of)), interrupted=interrupted)
+    """Unlike a campaign, a series does not pass with a single inconclusive run."""
+    causes = causes_of(tally, _place_of)
+    objection = "a run was inconclusive" if any(cause.is_inconclusive for cause in causes) else ""
+    return junit_of(name, Triage(tally, causes, objection=objection), interrupted=interrupted)
 
 
 def _place_of(row: Row) -> Path | None:
