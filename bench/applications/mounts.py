@@ -137,7 +137,7 @@ def _this_machine(wanted: Sequence[Mount]) -> Iterator[Mount]:
             elif entry.is_dir() and any(_is_below(each, path) for each in missing):
                 yield from entries(entry)
             elif entry.is_dir():
-                yield Mount("copy" if _can_be_copied(path, systems) else "readonly", path, path)
+                yield _protected(path, systems)
             elif entry.is_file() and folder != Path("/"):
                 yield Mount("readonly", path, path)
 
@@ -154,7 +154,12 @@ def _temporary(folder: str, systems: Mapping[str, str]) -> Iterator[Mount]:
     yield Mount("empty", "", folder)
     inner = (PurePosixPath(each).relative_to(folder).parts for each in os.get_exec_path() if _is_below(each, folder))
     for path in filter(os.path.isdir, sorted({os.path.join(folder, parts[0]) for parts in inner if parts})):
-        yield Mount("copy" if _can_be_copied(path, systems) else "readonly", path, path)
+        yield _protected(path, systems)
+
+
+def _protected(folder: str, systems: Mapping[str, str]) -> Mount:
+    """The mount of a folder of this machine through which no write reaches that folder."""
+    return Mount("copy" if _can_be_copied(folder, systems) else "readonly", folder, folder)
 
 
 def _file_systems() -> dict[str, str]:

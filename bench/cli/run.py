@@ -147,8 +147,9 @@ def run_one(
 
 def run_many(job: Job, series: Series, drawn: str) -> None:
     """Run a test with the seeds of the series, and keep the runs that do not pass."""
-    announce(f"running {catalogue.declared_name(job.test.system)}, {series.seeds} seeds from {job.test.seed}{drawn}")
-    with reporter(catalogue.declared_name(job.test.system)) as progress, suppress(KeyboardInterrupt):
+    name = series.tally.name_of(job.test.system)
+    announce(f"running {name}, {series.seeds} seeds from {job.test.seed}{drawn}")
+    with reporter(name) as progress, suppress(KeyboardInterrupt):
         Search(job, series, CAMPAIGN, progress).run()
     with PRESSES.held():
         series.close()

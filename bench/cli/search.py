@@ -17,7 +17,6 @@ from ..campaign.loop import work_off
 from ..campaign.plan import Plan, ending_early
 from ..campaign.pool import Pool
 from ..campaign.row import Row
-from ..definition import catalogue
 from ..definition.catalogue import SYSTEMS
 from ..directories.directory import place
 from ..driving.preparation import provenance_of
@@ -135,6 +134,6 @@ class Search:
         """Whether another seed may begin. Raises KeyboardInterrupt for a Ctrl-C that was held back."""
         PRESSES.hear()
         test, series = self._first.test, self._series
-        name = catalogue.declared_name(test.system)
+        name = series.tally.name_of(test.system)
         self._progress.label = f"{name}, seed {test.seed + series.count} ({series.count + 1} of {series.seeds})"
         return not self._here.interrupted and not series.has_failed

@@ -18,7 +18,7 @@ from ..run import RunResult
 
 @dataclass(frozen=True)
 class Clues:
-    """What a run shows of its failure. Times are nanoseconds of the world's clock.
+    """The operations, times and faults of a run's failure. Times are nanoseconds of the world's clock.
 
     `evidence` are the operations that show the violation and give it its name, or whose value a failed check names.
     The failure came about between `begin` and `end`, as far as that is known. `spans` has the start and the end of
