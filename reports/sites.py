@@ -31,6 +31,8 @@ class RunSites(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether faults at the blamed sites alone do not repeat the failure."""
     unplaced: str = ""
     """The cause of the run's failure, if no site alone repeats it."""
+    masked_by: str = ""
+    """The family of the last move before a failure that is not traced to a site."""
     has_sites: bool = False
     minds_idle: bool = False
     """Whether a server failed or ended only because time was skipped."""

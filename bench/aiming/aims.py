@@ -32,6 +32,12 @@ NEEDS: Final[dict[Move, tuple[str, ...]]] = {
     "depend": ("partition", "kill"),
 }
 """The families of faults that each move uses."""
+MAY_REST: Final = ("partition", "power")
+RESTING_RUNS: Final = 3
+"""If a move of one of these families fails without a site, so many runs do without the family.
+
+A server with a stale read after each partition would otherwise fail in each run, before it comes to its rare sites.
+"""
 EXPIRING: Final = ("queue", "kafka", "maelstrom_kafka", "watch", "time", "time_together")
 """The workloads whose data or answers a correct server may change when time is skipped."""
 
@@ -61,7 +67,8 @@ def first_aim(test: Test) -> Aim | None:
 
 def aimed(test: Test, first: Aim, table: SiteTable) -> Test:
     """The test with an aim at the sites that the table lacks. After the first run, the moves are shuffled."""
-    moves = [move for move in first.moves if move != "idle" or table.may_idle]
+    left_out = _left_out(first, table)
+    moves = [move for move in first.moves if left_out.isdisjoint(NEEDS.get(move, ()))]
     if table.runs:
         stream(test.seed, "nemesis", "moves").shuffle(moves)
     else:
@@ -70,5 +77,14 @@ def aimed(test: Test, first: Aim, table: SiteTable) -> Test:
     enlarges = may_enlarge and stream(test.seed, "nemesis", "values").random() < 1 / 2
     tried, spared = tuple(sorted(table.tried.items())), tuple(sorted(table.failing))
     aim = replace(first, moves=tuple(moves), tried=tried, spared=spared, enlarges_values=enlarges)
+    if aim.at_syncs in left_out:
+        aim = replace(aim, at_syncs=None)
     options = (*test.options, (large_values.OPTION, "large")) if enlarges else test.options
     return replace(test, options=options, plan=Plan((), Outline(test.time), aim=aim))
+
+
+def _left_out(first: Aim, table: SiteTable) -> set[str]:
+    """The families of faults that the next run does without."""
+    recent = {family for family, run in table.masked_in.items() if table.runs - run < RESTING_RUNS}
+    resting = recent.intersection(MAY_REST) if first.at_changes else set()  # Without kills, nothing would be left.
+    return resting if table.may_idle else resting | {"idle"}

@@ -61,6 +61,14 @@ def blame(result: RunResult, run: Callable[[Test], RunResult]) -> Blamed:
     return Blamed(changed(found.result, record=record), minds_idle=True)
 
 
+def last_move(result: RunResult) -> str:
+    """The family of the last fault before the failure that was not aimed at a site; "" if there was none."""
+    failed = _time_of_failure(result)
+    moves = [(each.started, each.family) for each in result.record.effects if each.place is None]
+    earlier = [(started, family) for started, family in moves if started is not None and started <= failed]
+    return max(earlier)[1] if earlier else ""
+
+
 class _Repeats:
     """Repeats a run with changes to its aim."""
 

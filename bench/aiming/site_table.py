@@ -28,6 +28,8 @@ class SiteTable:
     failing: set[str] = field(default_factory=set)
     unplaced: set[str] = field(default_factory=set)
     """The causes of the failures that it could not trace to a site."""
+    masked_in: dict[str, int] = field(default_factory=dict)
+    """For each family of faults, the number of the last run in which a move of that family led to such a failure."""
     may_idle: bool = True
     """False once a server has failed or ended only because time was skipped."""
     may_enlarge: bool = True
@@ -41,6 +43,8 @@ class SiteTable:
         self.tried.update(run.tried)
         self.failing.update(run.blamed[-1:])
         self.unplaced.update(filter(None, [run.unplaced]))
+        if run.masked_by:
+            self.masked_in[run.masked_by] = self.runs
         self.may_idle &= not run.minds_idle
         self.may_enlarge &= not run.minds_large_values
         self.has_sites |= run.has_sites

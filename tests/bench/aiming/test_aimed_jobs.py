@@ -128,3 +128,17 @@ def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
     first = jobs.aimed(plan.job(0))
     jobs.tell(replace(without_result(first, "invalid", ""), sites=RunSites(unplaced="set: lost", has_sites=True)))
     assert (first.unplaced, jobs.aimed(plan.job(2)).unplaced) == ((), ("set: lost",))
+
+
+@pytest.mark.parametrize(("family", "move"), [("partition", "depose"), ("power", "blackout")])
+def test_a_family_that_fails_without_a_site_rests_for_three_runs(tmp_path, family, move):
+    plan, jobs, aims = Plan(tests=(JOB,)), AimedJobs([JOB], tmp_path), []
+    for number in range(0, 14, 2):
+        job = jobs.aimed(plan.job(number))
+        aims.append(job.test.plan.aim)
+        sites = RunSites(masked_by=family if number == 0 else "", has_sites=True)
+        jobs.tell(replace(without_result(job, "valid", ""), sites=sites))
+    # The fifth run begins before the fourth has ended, and so knows no more than the fourth.
+    assert [move in aim.moves for aim in aims[1:]] == [False, False, False, False, True, True]
+    assert [aim.at_syncs for aim in aims[1:3]] == [None if family == "power" else "power"] * 2
+    assert all(aim.at_changes == "kill" for aim in aims)
