@@ -1,6 +1,7 @@
 """Searches one system for some CPU seconds, and prints the result as a row of a table.
 
     python benchmarks/hunt.py SYSTEM [--limit 60] [--seed 1] [--servers N] [--workload NAME] [-o NAME=VALUE]...
+        [--binary PROGRAM=PATH]...
 
 A server gets only the aimed runs of `splitbrain run --until-failure`, and a compose file gets all runs. The search goes
 on after a failure, and keeps each failed run. Its seconds include the servers, and the repeats that place a failure.
@@ -11,6 +12,7 @@ from collections.abc import Iterator
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
 
 import click
 from known_bugs import adopt_orphans, cpu_seconds
@@ -44,10 +46,12 @@ def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
 @click.option("--servers", type=int)
 @click.option("--workload")
 @click.option("-o", "options", multiple=True, help="A setting of the system.")
+@click.option("--binary", "binaries", multiple=True, help="Where a program of the system is.")
 @click.option("--runs-dir", default="runs", type=click.Path(path_type=Path), help="Where failed runs are kept.")
-def main(system: str, limit: float, options: tuple[str, ...], runs_dir: Path, **given: str | int | None) -> None:
-    settings = dict(option.split("=", 1) for option in options)
-    test = Test(system, world="simulated", options=settings, **{name: value for name, value in given.items() if value})
+def main(system: str, limit: float, runs_dir: Path, **given: Any) -> None:
+    for name in ("options", "binaries"):
+        given[name] = dict(pair.split("=", 1) for pair in given[name])
+    test = Test(system, world="simulated", **{name: value for name, value in given.items() if value})
     adopt_orphans()
     before, grades, sites = cpu_seconds(), Counter[str](), SiteCoverage()
     for row in search(test, limit, runs_dir):
