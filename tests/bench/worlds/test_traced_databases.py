@@ -68,6 +68,19 @@ def test_a_failure_from_python_replays_on_the_command_line(
     assert "replays it exactly" in printed
 
 
+@pytest.mark.slow
+def test_a_run_that_stops_at_a_violation_counts_the_packets_of_its_faults() -> None:
+    ended = Fault(unit=0, family="packets.delay", at=0, lasts=SECOND // 2, on="n1", delay=MILLISECOND)
+    kill = Fault(unit=1, family="kill", at=SECOND, lasts=SECOND // 2, on="n1")
+    schedule = [ended, kill, changed(ended, unit=2, at=SECOND, lasts=60 * SECOND)]
+    record = simulated("forgetful", schedule=schedule, time="60s", stop_on_violation=True).record
+    assert record.grade == "invalid"
+    assert [(effect.count > 0, effect.stopped is None) for effect in record.effects[::2]] == [
+        (True, False),
+        (True, True),
+    ]
+
+
 def in_series(test: Test) -> Test:
     return Plan(tests=(Job(test=test),)).job(0).test
 
