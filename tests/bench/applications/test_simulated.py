@@ -233,3 +233,18 @@ def test_a_folder_that_cannot_be_copied_is_not_written(project: Path, monkeypatc
     result = simulated(project, {"compose.yaml": compose, "tests/anytime_a": ":"})
     assert log_of(result, "app1") == ["hello", "/tmp/own", "kept"]
     assert not (programs_folder / "new").exists()
+
+
+def test_time_based_uuids_do_not_depend_on_earlier_runs(project: Path) -> None:
+    """libuuid keeps a counter in a file of the machine. Celery makes such a UUID when it starts."""
+    pytest.importorskip("_uuid")
+    command = [sys.executable, "-uSc", "import time, uuid; print(uuid.uuid1()); time.sleep(100)"]
+    service = f"{{build: ., command: {command}, volumes: ['./state:/var/lib/libuuid']}}"
+    files = {"compose.yaml": f"services: {{app: {service}}}", "tests/anytime_a": ":"}
+
+    def printed(counter: str) -> list[str]:
+        state = {"state/clock.txt": f"clock: {counter} tv: 0000001914621398 00409314 adj: 00000000\n"}
+        return log_of(simulated(project, files | state, directory=project.parent / counter), "app1")
+
+    [first] = printed("1e28")
+    assert printed("0123") == [first]
