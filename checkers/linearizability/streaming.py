@@ -31,6 +31,12 @@ from ..verdict import Violation
 
 CONFIGURATIONS: Final = 2_000
 """How many may be held at once for one key; then it is left to the check of the whole history."""
+RESERVE: Final = 100
+"""Each operation earns its key as many steps of work as configurations may be held, and so many earnings are saved up.
+
+A step tries an operation, or compares two configurations. A key that needs more steps is given up too: with many
+unknown outcomes, the check would otherwise take longer than the run.
+"""
 
 Answers: TypeAlias = frozenset[Hashable]
 """Outputs that the model allows."""
@@ -102,7 +108,23 @@ class Streaming:
 
 
 class _TooManyError(Exception):
-    """There are more configurations than may be held."""
+    """There are more configurations than may be held, or they cost too much work."""
+
+
+class _Credit:
+    """The steps of work that are left for one key. They are counted, and not timed, so that a run can be repeated."""
+
+    def __init__(self, earning: int) -> None:
+        self._earning = earning
+        self._left = self._most = RESERVE * earning
+
+    def earn(self) -> None:
+        self._left = min(self._most, self._left + self._earning)
+
+    def spend(self, steps: int) -> None:
+        self._left -= steps
+        if self._left < 0:
+            raise _TooManyError
 
 
 class _Idle(NamedTuple):
@@ -161,6 +183,7 @@ class _Object:
         """One operation of each kind of lost ones."""
         self.blind: dict[int, bool] = {}
         self.configurations = [_Configuration(model.initial, {}, {}, {})]
+        self.credit = _Credit(limit)
         self.now = 0
 
     def invoke(self, operation: Operation) -> None:
@@ -174,6 +197,7 @@ class _Object:
     def complete(self, index: int, outcome: Outcome, output: Value, now: int) -> bool:
         """Take in the completion. Whether there is a linearization."""
         self.now = now
+        self.credit.earn()
         if outcome == "ok":
             self.configurations = self._returned(index, output)
         elif outcome == "fail":
@@ -189,7 +213,7 @@ class _Object:
     def _lose(self, operation: Operation) -> None:
         """From now on it may take effect at any time, or never."""
         kind = operation.f, canonical(operation.input), self.model.beside(operation)
-        kept = _Frontier()
+        kept = _Frontier(self.credit)
         for each in self.configurations:
             after = each.without(operation.index)
             if operation.index not in each.done and not self.model.is_read(operation):
@@ -201,7 +225,7 @@ class _Object:
 
     def _returned(self, index: int, output: Value) -> list[_Configuration]:
         """The configurations in which the operation took effect and may have answered this."""
-        ready, seen = _Frontier(), _Frontier()
+        ready, seen = _Frontier(self.credit), _Frontier(self.credit)
         # With each, whether one that is ready led to it: then nothing counts but that the operation itself is applied.
         work: list[tuple[_Configuration, bool]] = []
         for each in self.configurations:
@@ -256,6 +280,7 @@ class _Object:
 
     def _steps(self, each: _Configuration, operation: Operation) -> list[tuple[Answers, State]]:
         """What the operation may answer, and the states that follow: other ones, unless it is blind."""
+        self.credit.spend(1)
         blind = self.blind[operation.index]
         if self.model.is_read(operation) or (blind and each.just_blind):
             return []
@@ -325,7 +350,8 @@ class _Object:
 class _Frontier:
     """Configurations without those that another one dominates: that may answer no more, and lost no fewer."""
 
-    def __init__(self) -> None:
+    def __init__(self, credit: _Credit) -> None:
+        self._credit = credit
         self._by_key: dict[Hashable, list[_Configuration]] = {}
         self._size = 0
 
@@ -335,6 +361,7 @@ class _Frontier:
     def add(self, each: _Configuration) -> bool:
         """Take a configuration, unless another dominates it. Whether it was taken."""
         others = self._by_key.setdefault(each.key(), [])
+        self._credit.spend(1 + len(others))
         if any(other.dominates(each) for other in others):
             return False
         kept = [other for other in others if not each.dominates(other)]

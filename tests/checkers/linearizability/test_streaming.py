@@ -151,6 +151,16 @@ def test_a_key_with_too_many_configurations_is_given_up() -> None:
     assert streaming.feed(Completion(operation=8, process=0, outcome="ok", output=99, time=3)) is None
 
 
+def test_a_key_is_given_up_when_its_reserve_of_work_is_used(monkeypatch) -> None:
+    def events_followed(reserve: int) -> int:
+        monkeypatch.setattr("splitbrain.checkers.linearizability.streaming.RESERVE", reserve)
+        streaming = Streaming(by_name("cas-register"))
+        events = made(random.Random(1), RegisterShape(size=300, processes=6, crash=0.3, unique=False)).events()
+        return sum(streaming.feed(event) is None and not streaming.given_up for event in events)
+
+    assert 10 < events_followed(reserve=2) < events_followed(reserve=20) < 300
+
+
 def test_what_is_reported_is_said_once_and_by_key() -> None:
     streaming = Streaming(by_name("register"))
     events: list[Event] = []
