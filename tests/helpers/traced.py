@@ -9,7 +9,6 @@ from splitbrain.bench.worlds.tracer.machine import Machine
 from splitbrain.bench.worlds.tracer.relay import Relay
 from splitbrain.bench.worlds.tracer.self_test import obstacle
 from splitbrain.bench.worlds.tracer.simulation import Simulation
-from splitbrain.bench.worlds.tracer.tracer import Slice
 from splitbrain.support.units import SECOND
 
 PROGRAMS = Path(__file__).parents[1] / "bench" / "worlds" / "traced_programs"
@@ -23,8 +22,8 @@ class Host:
 
     def __init__(self, folder: Path) -> None:
         self.simulation = Simulation(folder, seed=1)
-        self.machine = Machine(self.simulation, "a", self._ran, ADDRESS)
-        self.relay = Relay(self.simulation, {"a": ADDRESS}, lambda _: self.machine.wake())
+        self.machine = Machine(self.simulation, "a", address=ADDRESS)
+        self.relay = Relay(self.simulation, {"a": ADDRESS}, {"a": self.machine})
         self._log = folder / "log"
 
     def run(self, *command: str, seconds: int = 10) -> str:
@@ -40,9 +39,6 @@ class Host:
     def close(self) -> None:
         self.relay.close()
         self.simulation.close()
-
-    def _ran(self, done: Slice, lasts: int) -> None:
-        self.relay.collect(self.simulation.now + lasts, self.machine.wake)
 
 
 def require(tool: str) -> None:

@@ -88,7 +88,7 @@ class TracedServer(Server):
     def end_processes(self) -> None:
         self.machine.kill()
         self._assertions.end(0)
-        self._relay.collect(self._simulation.now, self.machine.wake)
+        self._relay.collect(self.machine)
 
     def pause_processes(self) -> None:
         self.machine.pause()
@@ -131,9 +131,7 @@ class TracedServer(Server):
                 raise ContractError(f"{function.__name__} for {self.name}: {error}") from error
 
     def _ran(self, done: Slice, lasts: int) -> None:
-        end = self._simulation.timers.now + lasts
-        self._relay.collect(end, self.machine.wake)
         if done.has_written:
             self._assertions.look(lasts)
             if self.log_times is not None:
-                self.log_times.look(end)
+                self.log_times.look(self._simulation.now + lasts)

@@ -11,11 +11,11 @@ import msgspec
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.nemesis.levers import Time
 
 from ..actions import Crashed, Reports
 from ..crash import cause_of, ending
 from ..nodes.links import Link, Parcel, log_uniform, pick
-from ..processes.timers import Timers
 from .clients import Answers, Client, clients_of
 from .flood import FloodLimit
 from .links import Links
@@ -51,7 +51,7 @@ class Router:
         setup: Callable[[str], Sequence[Body]],
         slowest: int,
         root: int,
-        timers: Timers,
+        timers: Time,
         reports: Reports,
         trace: bool,
     ) -> None:

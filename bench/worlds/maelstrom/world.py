@@ -8,7 +8,7 @@ from typing import Self
 
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.injector import LeverInjector
-from splitbrain.nemesis.levers import Levers
+from splitbrain.nemesis.levers import Levers, Time
 from splitbrain.reports.record import Finding
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.support.units import SECOND
@@ -20,7 +20,6 @@ from ..assertions.collector import Collector
 from ..base import BaseWorld
 from ..crash import cause_of
 from ..kind import Setting
-from ..processes.timers import Timers
 from ..processes.workspace import Workspace, clean
 from ..world import Trace, WorldRecord
 from .clients import Answers
@@ -69,7 +68,7 @@ class MaelstromWorld(BaseWorld[LeverInjector], ABC):
     def _beginning(self) -> str:
         """The date and time that the clocks of nodes showed at time 0."""
 
-    def _connect(self, nodes: Mapping[str, Node], timers: Timers) -> None:
+    def _connect(self, nodes: Mapping[str, Node], timers: Time) -> None:
         """Make the clients, the services and the router."""
         test = self._setting.test
         self._options = options = {name: values[0] for name, values in OPTIONS.items()} | dict(test.options)

@@ -47,24 +47,3 @@ class Timers:
         """Seconds to the next call, or to the time `until` if that is sooner. None if there is neither."""
         due = [time for time in (until, self.due) if time is not None]
         return max(0, min(due) - self.now) / SECOND if due else None
-
-
-class VirtualTimers(Timers):
-    """Timers that are their own clock, which jumps from one call to the next."""
-
-    now = 0
-
-    def __init__(self) -> None:
-        super().__init__(self)
-
-    def step(self, until: int | None) -> bool:
-        """Go to the next call and make it. If there is none up to `until`, go to that time and return False."""
-        heap = self._heap
-        if not heap or (until is not None and heap[0][0] > until):
-            self.now = max(self.now, until or 0)
-            return False
-        due, _, function, arguments = heapq.heappop(heap)
-        if due > self.now:
-            self.now = due
-        function(*arguments)
-        return True

@@ -7,17 +7,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from splitbrain.nemesis.levers import Time
 from splitbrain.support.units import SECOND
 
 from ..processes.networks.pcap import Capture
-from ..processes.timers import Timers
-from .wire import Flag, Packet, Receiver
+from .wire import Flag, Packet
 
 MIDNIGHT: Final = 1_893_456_000 * SECOND
 """The history begins at 2030-01-01 00:00 UTC in the file, so that a packet's time of day is its time in the report."""
 
 _FIN, _SYN, _RST, _PUSH, _ACK = 1, 2, 4, 8, 16
-_BITS: Final = {
+_BITS: Final[dict[int, int]] = {
     Flag.SYN: _SYN,
     Flag.SYN_ACK: _SYN | _ACK,
     Flag.DATA: _PUSH | _ACK,
@@ -45,7 +45,7 @@ class _Side:
 class PacketCapture:
     """Gets each packet when it arrives. If the file cannot be written, the run goes on and `problem` says why."""
 
-    def __init__(self, path: Path, timers: Timers) -> None:
+    def __init__(self, path: Path, timers: Time) -> None:
         self.problem = ""
         self._path = path
         self._timers = timers
@@ -53,7 +53,7 @@ class PacketCapture:
         self._origin: int | None = None
         self._early: list[tuple[bytes, int]] = []
         """The frames from before the history, with their times."""
-        self._sides: dict[Receiver, tuple[_Side, _Side]] = {}
+        self._sides: dict[int, tuple[_Side, _Side]] = {}
         """The sender and the receiver of the packets for each end."""
 
     def begin(self) -> None:
@@ -63,8 +63,8 @@ class PacketCapture:
             self._write(frame, time - self._origin)
         self._early.clear()
 
-    def connect(self, dialler: tuple[Receiver, bytes, int], listener: tuple[Receiver, bytes, int]) -> None:
-        """A connection begins between two ends, each with its packed address and its port."""
+    def connect(self, dialler: tuple[int, bytes, int], listener: tuple[int, bytes, int]) -> None:
+        """A connection begins between two ends, each with its number, its packed address and its port."""
         first = len(self._sides) * 0x9E3779B1 % _NUMBERS  # Wireshark tells a port's connections apart by these numbers.
         near, far = _Side(*dialler[1:], first), _Side(*listener[1:], first)
         self._sides |= {dialler[0]: (far, near), listener[0]: (near, far)}
@@ -73,7 +73,7 @@ class PacketCapture:
         sender, receiver = self._sides[packet.receiver]
         for start in range(0, len(packet.data) or 1, _LONGEST):
             self._segment(sender, receiver, packet.flag, packet.data[start : start + _LONGEST])
-        if packet.flag is Flag.SYN_ACK:  # The simulator's handshake has only two packets.
+        if packet.flag == Flag.SYN_ACK:  # The simulator's handshake has only two packets.
             self._segment(receiver, sender, Flag.ACK, b"")
 
     def datagram(self, packet: bytes) -> None:
@@ -88,9 +88,9 @@ class PacketCapture:
             with suppress(OSError):
                 self._file.close()
 
-    def _segment(self, sender: _Side, receiver: _Side, flag: Flag, data: bytes) -> None:
+    def _segment(self, sender: _Side, receiver: _Side, flag: int, data: bytes) -> None:
         bits = _BITS[flag]
-        number = (sender.next - (flag is Flag.PROBE)) % _NUMBERS
+        number = (sender.next - (flag == Flag.PROBE)) % _NUMBERS
         acknowledged = receiver.next % _NUMBERS if bits & _ACK else 0
         head = _TCP.pack(sender.port, receiver.port, number, acknowledged, 5 << 4, bits, 0xFFFF)
         pseudo_header = struct.pack("!4s4sHH", sender.address, receiver.address, socket.IPPROTO_TCP, 20 + len(data))

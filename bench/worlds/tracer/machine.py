@@ -2,36 +2,39 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from splitbrain.nemesis.fault import Moment
-from splitbrain.nemesis.sites import Sites, Step
+from splitbrain.nemesis.sites import Sites
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import derive
 
-from ..nodes.clock import WrongClock
 from .file_calls import FileCalls
 from .simulation import Simulation
-from .tracer import LOOK, Extent, Slice
+from .tracer import LOOK, MOMENTS, Slice, step_of
+
+if TYPE_CHECKING:
+    from ._native._tracer import Reply
 
 APART: Final = 3 * MILLISECOND
 """Machines start about so long after each other, as real ones do: many programs take their clock for a random seed."""
 
 
 class Machine:
-    """Runs in slices, each until all its threads wait. Its own times are by its monotonic clock (nanoseconds).
+    """Runs in slices, each until all its threads wait. The loop plans and runs them (_native/loop/machines.hpp).
 
-    After each slice, `ran` is called with the slice and with the time from now to its end. What the programs have done
-    must not reach other machines sooner. A machine with an `address` connects through the relay.
+    `ran` is called with a slice and with the time from now to its end (nanoseconds). What the programs have done must
+    not reach other machines sooner. A machine with an `address` connects through the relay, and `ran` is not told of
+    its slices that have only used the network.
     """
 
-    def __init__(self, simulation: Simulation, name: str, ran: Callable[[Slice, int], None], address: str = "") -> None:
+    def __init__(
+        self, simulation: Simulation, name: str, ran: Callable[[Slice, int], None] | None = None, address: str = ""
+    ) -> None:
         self.name = name
-        self.number = len(simulation.wakes)
-        simulation.wakes.append(self.wake)
+        self.number = simulation.loop.add_machine(self, bool(address), simulation.epoch)
         simulation.skips[name] = self.skip
         simulation.names.append(name)
-        self.up = self.paused = False
+        self.up = False
         self.code: int | None = None
         """The exit code of a program that has ended by itself."""
         self.look = LOOK
@@ -42,20 +45,10 @@ class Machine:
         """Is set if the calls on its files are kept."""
         self._simulation = simulation
         self._tracer = simulation.tracer
-        self._timers = simulation.timers
+        self._loop = simulation.loop
         self._ran = ran
         self._address = address
-        self._clock = WrongClock(simulation.timers)
-        self._input = b""
         self._sites = Sites()
-        self._free = 0
-        """When its last slice ends, or its programs begin."""
-        self._wakes: int | None = None
-        """When its next slice is planned."""
-        self._is_before_moment = False
-        """Whether its last slice ends at a moment of its disk, and the world's clock has not reached that end."""
-        self._is_due = False
-        """Whether a slice was put off until that moment."""
 
     def start(
         self, commands: Sequence[Sequence[str]], directory: str, log: Path, environment: Mapping[str, str] = {}
@@ -71,18 +64,16 @@ class Machine:
             self._tracer.start(
                 self.number, command, directory, log, seed, simulation.epoch, self._address, environment, self.look
             )
-            self._free = self._clock.monotonic + self.number * APART + seed % APART
+            self._loop.start(self.number, self.number * APART + seed % APART)
         self.up, self.code, self._sites = True, None, Sites()
 
     def write(self, data: bytes) -> None:
         """Add to its standard input, and run it at once."""
-        self._input += data
-        self._run()
+        self._loop.run(self.number, data)
 
     def wake(self) -> None:
         """Plan a slice as soon as possible, because one of its sockets has become ready."""
-        now = self._clock.monotonic
-        self._plan(max(now, self._free), now)
+        self._loop.wake(self.number)
 
     def terminate(self) -> None:
         """Ask its programs to end (SIGTERM)."""
@@ -100,20 +91,19 @@ class Machine:
             self._tracer.kill(self.number)
         if self.file_calls is not None:
             self.file_calls.kill()
-        self.up = self.paused = self._is_before_moment = False
-        self.code = self._wakes = None
-        self._input = b""
+        self._loop.kill(self.number)
+        self.up, self.code = False, None
 
     def release(self) -> list[int]:
         """Stop its processes for good, so that a debugger can attach. Returns their ids."""
-        self.paused = True
+        self.pause()
         return self._tracer.release(self.number) if self.up else []
 
     def pause(self) -> None:
-        self.paused = True
+        self._loop.set_paused(self.number, True)
 
     def resume(self) -> None:
-        self.paused = False
+        self._loop.set_paused(self.number, False)
         self._run()
 
     def block_writes(self, time: int) -> None:
@@ -123,71 +113,40 @@ class Machine:
 
     def drift(self, gain: int) -> None:
         """Make its clocks run faster than time, by parts per billion."""
-        self._clock.run(gain)
+        self._loop.drift(self.number, gain)
         self._run()
 
     def skip(self, time: int) -> None:
         """Set all its clocks forwards for good, as if it had stood still for so long."""
-        self._clock.skip(time)
+        self._loop.skip(self.number, time)
         self._run()
 
     def jump(self, step: int) -> None:
         """Set its wall clock forwards or back."""
-        self._clock.step += step
+        self._loop.jump(self.number, step)
         self._run()
 
-    def _delay(self, time: int, now: int) -> int:
-        """How long it takes until its monotonic clock, which shows `now`, shows this time."""
-        if time <= now:
-            return 0
-        return self._clock.takes(time - now) if self._clock.gain else time - now
-
-    def _plan(self, time: int, now: int) -> None:
-        if self._wakes is None or time < self._wakes:
-            self._wakes = time
-            self._timers.call(self._delay(time, now), self._run_if_planned, time)
-
-    def _run_if_planned(self, time: int) -> None:
-        if self._wakes == time:
-            self._run()
-
-    def _run(self) -> None:
-        """Run one slice, and plan the next."""
-        self._wakes = None
-        if not self.up or self.paused:
-            return
-        if self._is_before_moment:  # a kill may wait for that moment
-            self._is_due = True
-            return
-        now, wall = self._clock.monotonic, self._simulation.epoch + self._clock.step
-        done = self._tracer.advance(self.number, max(now, self._free), wall, self._input, self._stops)
-        self._input, self._free, self.code = b"", done.time, done.code
-        if done.forced or done.remarks:
-            self._simulation.note(self.name, done)
-        lasts = self._delay(done.time, now)
-        if self.file_calls is not None:
-            self.file_calls.end_slice(done.moment and done.moment[0], self._timers.now + lasts)
-        self._ran(done, lasts)
-        for number in done.woken:
-            self._timers.call(lasts, self._simulation.wakes[number])
-        if done.moment is not None:
-            self._is_before_moment, self._is_due = True, False
-            self._timers.call(lasts, self._pass_moment, *done.moment, self.starts)
-        if done.next is not None:
-            self._plan(done.next, now)
-
-    def _stops(self, step: Step, time: int, extent: Extent) -> bool:
+    def stops(self, question: bytes, time: int, delay: int) -> bool:
+        """See `MachineHooks`, also for the next two methods."""
+        step, extent = step_of(question)
         stops = self._simulation.at_point(self.name, self._sites.point(step, time))
         if self.file_calls is not None:
-            self.file_calls.add(
-                step, extent, self._timers.now + self._delay(time, self._clock.monotonic), is_stopped=stops
-            )
+            self.file_calls.add(step, extent, self._loop.now() + delay, is_stopped=stops)
         return stops
 
-    def _pass_moment(self, moment: Moment, type_: str, starts: int) -> None:
-        if not self.up or self.starts != starts:
-            return
-        self._is_before_moment = False
-        self._simulation.fire(moment, type_, self)
-        if self._is_due:
-            self._run()
+    def end_slice(self, reply: "Reply", lasts: int) -> None:
+        done = Slice.of(reply)
+        self.code = done.code
+        if done.forced or done.remarks:
+            self._simulation.note(self.name, done)
+        if self.file_calls is not None:
+            self.file_calls.end_slice(done.moment and done.moment[0], self._loop.now() + lasts)
+        if self._ran is not None:
+            self._ran(done, lasts)
+
+    def pass_moment(self, moment: int) -> None:
+        if trigger := MOMENTS[moment]:
+            self._simulation.fire(*trigger, self)
+
+    def _run(self) -> None:
+        self._loop.run(self.number, b"")

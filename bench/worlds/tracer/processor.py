@@ -7,8 +7,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-STAY: Final = 500
-"""After so many requests the kernel may choose another processor."""
 _PROCESSOR: Final = 36
 """The place of the processor among the fields of /proc/*/stat that follow the name."""
 
@@ -23,25 +21,19 @@ class SharedProcessor:
     def __init__(self) -> None:
         self._thread = threading.get_native_id()
         self._allowed = os.sched_getaffinity(0)
-        self._requests = 0
         self._number = min(self._allowed)
 
-    def for_request(self) -> int:
-        """The number of the processor on which the tracer is to carry out the next request."""
-        if self._requests % STAY == 0:
-            self._choose()
-        self._requests += 1
-        return self._number
-
-    def release(self) -> None:
-        """Let the bench run on all its processors again."""
-        with suppress(OSError):
-            os.sched_setaffinity(self._thread, self._allowed | os.sched_getaffinity(self._thread))
-
-    def _choose(self) -> None:
+    def choose(self) -> int:
+        """The number of the processor on which the tracer is to carry out the next requests."""
         self.release()
         time.sleep(1e-5)
         with suppress(OSError):  # without the binding a run is only slower
             fields = Path(f"/proc/self/task/{self._thread}/stat").read_text().rpartition(")")[2].split()
             self._number = int(fields[_PROCESSOR])
             os.sched_setaffinity(self._thread, {self._number})
+        return self._number
+
+    def release(self) -> None:
+        """Let the bench run on all its processors again."""
+        with suppress(OSError):
+            os.sched_setaffinity(self._thread, self._allowed | os.sched_getaffinity(self._thread))

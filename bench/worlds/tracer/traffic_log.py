@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import count
-from typing import Final
+from typing import Final, NamedTuple
 
 from splitbrain.reports.story.transfer import Transfer
 
@@ -17,6 +17,14 @@ LATE: Final = 2 * SLOWEST
 """Data that takes longer was held by a fault. Without one, a packet may still wait for the packet before it."""
 
 
+class Connection(NamedTuple):
+    """The `number`-th connection of a run. The node `dialler` has called this port of another node."""
+
+    number: int
+    dialler: str
+    port: int
+
+
 class TrafficLog:
     """`transfers` has the data that has arrived, in the order of arrival."""
 
@@ -27,6 +35,12 @@ class TrafficLog:
         self._datagrams: dict[int, Transfer] = {}
         """Those that have not arrived, by their numbers."""
         self._numbers = count()
+        self._connections: dict[int, Connection] = {}
+        """By the numbers of their ends."""
+
+    def connect(self, ends: Iterable[int], dialler: str, port: int) -> None:
+        """A connection between two nodes begins."""
+        self._connections |= dict.fromkeys(ends, Connection(len(self._connections) // 2 + 1, dialler, port))
 
     def add(self, src: str, dst: str, packet: Packet, *, is_lost: bool) -> None:
         """A packet of a connection has arrived now, or is lost."""
@@ -52,7 +66,8 @@ class TrafficLog:
 
     def _transfer(self, src: str, dst: str, packet: Packet) -> Transfer:
         sent, now, data = packet.sent, self._simulation.now, self._simulation.kept(packet.data)
-        return Transfer(*packet.receiver.connection, src, dst, len(packet.data), sent, now, now - sent > LATE, data)
+        connection = self._connections[packet.receiver]
+        return Transfer(*connection, src, dst, len(packet.data), sent, now, now - sent > LATE, data)
 
 
 @dataclass(frozen=True)
@@ -64,11 +79,11 @@ class WireTap:
     log: TrafficLog | None
     capture: PacketCapture | None
 
-    def arrived(self, packet: Packet) -> None:
+    def arrived(self, packet: Packet, *, is_lost: bool) -> None:
         if self.capture is not None:
             self.capture.segment(packet)
         if self.log is not None:
-            self.log.add(self.src, self.dst, packet, is_lost=packet.receiver.drops_data)
+            self.log.add(self.src, self.dst, packet, is_lost=is_lost)
 
     def lost(self, packet: Packet) -> None:
         if self.log is not None:

@@ -40,7 +40,10 @@ class SimulatedClock:
         return lambda: not task.is_over
 
     def wait(self, seconds: float | None, done: Callable[[], object]) -> None:
-        """Wait until `done`, for so long at most. A spawned thread asks `done` again only after its `alarm`."""
+        """Wait until `done`, for so long at most. A spawned thread asks `done` again only after its `alarm`.
+
+        The main thread asks it after each `Loop.step`, so slices that Python is not told of cannot end the wait.
+        """
         simulation = self._simulation
         delay = None if seconds is None else round(seconds * SECOND)
         task = self._tasks.get(threading.current_thread())

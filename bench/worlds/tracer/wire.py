@@ -1,9 +1,12 @@
-"""One direction between two traced machines. It decides when each packet arrives, in virtual time."""
+"""The faults on one direction between two traced machines.
 
-from collections.abc import Callable, Hashable, Sequence
-from enum import Enum
+While no fault acts on a wire, the loop carries the packets of its connections without Python (_native/loop/).
+"""
+
+from collections.abc import Callable, Sequence
+from enum import IntEnum
 from random import Random
-from typing import Final, NamedTuple, Protocol
+from typing import Final, Protocol
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -12,52 +15,24 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND
 
 from ..processes.networks.link import Link
-from ..processes.timers import Timers
+from .simulation import Simulation
 
 FASTEST: Final = MILLISECOND // 20
 SLOWEST: Final = MILLISECOND // 2
 """The bounds of the time that a packet takes between two machines, without faults."""
 
 
-class Flag(bytes, Enum):
+class Flag(IntEnum):
     """The kinds of packets of a connection, named as in TCP."""
 
-    SYN = b"S"
-    SYN_ACK = b"A"
-    DATA = b"D"
-    FIN = b"F"
-    RST = b"R"
-    ACK = b"K"
-    PROBE = b"P"
+    SYN, SYN_ACK, DATA, FIN, RST, ACK, PROBE = b"SADFRKP"
 
 
-class Connection(NamedTuple):
-    """The `number`-th connection of a run. The node `dialler` has called this port of another node."""
+class Packet(Struct, frozen=True, gc=False):
+    """`receiver` is the number of an end of a connection, and `flag` is a `Flag`."""
 
-    number: int
-    dialler: str
-    port: int
-
-
-class Receiver(Hashable, Protocol):
-    """An end of a connection."""
-
-    latest: int
-    """When the latest packet for it arrives. No packet overtakes another."""
-
-    connection: Connection
-    has_gap: bool
-    """Whether a packet for it is lost for good, so that it must take no later data."""
-
-    @property
-    def drops_data(self) -> bool: ...
-
-    def receive(self, flag: Flag, data: bytes) -> None: ...
-
-
-class Packet(Struct, frozen=True):
-    receiver: Receiver
-    flag: Flag
+    receiver: int
+    flag: int
     data: bytes = b""
     sent: int = 0
 
@@ -70,27 +45,25 @@ class Packet(Struct, frozen=True):
 class Tap(Protocol):
     """Watches the packets of connections on one wire, and changes nothing."""
 
-    def arrived(self, packet: Packet) -> None: ...
+    def arrived(self, packet: Packet, *, is_lost: bool) -> None: ...
 
     def lost(self, packet: Packet) -> None: ...
 
 
 class Wire(Link):
-    """`latencies` draws how long packets take; a wire within one machine has none.
+    """`latencies` draws how long packets take; a wire within one machine has none. `label` names it in the hash."""
 
-    `note` is told each arrival.
-    """
-
-    def __init__(
-        self, timers: Timers, latencies: Random | None, note: Callable[[bytes], None], tap: Tap | None = None
-    ) -> None:
+    def __init__(self, simulation: Simulation, label: str, latencies: Random | None, tap: Tap | None = None) -> None:
         super().__init__()
         self._tap = tap
-        self._timers = timers
-        self._latencies = latencies
-        self._note = note
+        self._timers = simulation.timers
+        self._loop = simulation.loop
+        draw = None if latencies is None else latencies.random
+        self.number = self._loop.add_wire(self, label.encode(), draw, FASTEST, SLOWEST, tap is not None)
         self._kept: list[Packet] = []
         """The packets that are due, and that a cut or a hold keeps back. The oldest is the first."""
+        self._keeps_control = False
+        """Whether one of them may be no part of a stream."""
         self._has_power = True
         """Whether the receiving machine has power."""
         self._paces = False
@@ -108,18 +81,25 @@ class Wire(Link):
     def set_power(self, has_power: bool) -> None:
         """Packets for a machine without power wait as in a cut, because their sender would repeat them."""
         self._has_power = has_power
+        self._tell_loop()
         self._timers.call(0, self._release)
+
+    def cut(self, unit: int) -> None:
+        super().cut(unit)
+        self._tell_loop()
 
     def disturb(self, fault: Fault, random: Random) -> None:
         super().disturb(fault, random)
+        self._tell_loop()
         for packet in self._kept:
             self.valve.count(packet.receiver, fault.unit)
 
     def mend(self, unit: int, now: int) -> None:
         super().mend(unit, now)
+        self._tell_loop()
         self._timers.call(0, self._release)
 
-    def lose_unsent(self, receiver: Receiver | None = None) -> None:
+    def lose_unsent(self, receiver: int | None = None) -> None:
         """Lose the data that waits in the sender's buffers until the wire is open: all, or that for one receiver."""
         if not self.is_blocked:
             return
@@ -128,55 +108,64 @@ class Wire(Link):
             if packet.is_control or receiver not in (None, packet.receiver):
                 self._kept.append(packet)
             else:
-                packet.receiver.has_gap = True
+                self._loop.leave_gap(packet.receiver)
                 self._lose(packet)
 
-    def send(self, packet: Packet, sent: int) -> None:
-        """Carry a packet of a connection, which leaves at the time `sent`."""
-        receiver, due = packet.receiver, self.due(len(packet.data), sent)
+    def depart(self, receiver: int, flag: int, data: bytes, sent: int) -> int | None:
+        """See `WireHooks`, also for the next three methods."""
+        due = self.due(len(data), sent)
         if due is None:
-            self._lose(packet)
-            packet, due = Packet(receiver, Flag.RST), sent
-        receiver.latest = max(receiver.latest, due + self._latency(), sent)
-        self._timers.call(receiver.latest - self._timers.now, self._arrive, packet)
+            self._lose(Packet(receiver, flag, data, sent))
+        return due
+
+    def arrive(self, receiver: int, flag: int, data: bytes, sent: int) -> None:
+        packet = Packet(receiver, flag, data, sent)
+        if not self._holds:
+            self._tell_loop()
+            self._deliver(packet)
+            return
+        self._kept.append(packet)
+        if packet.is_control:
+            self._keeps_control = True
+        else:
+            self.valve.count(receiver)
+        if not self.stops() and not self._is_held(packet):
+            self._release()
+
+    def tap(self, receiver: int, flag: int, data: bytes, sent: int, is_lost: bool) -> None:
+        assert self._tap is not None
+        self._tap.arrived(Packet(receiver, flag, data, sent), is_lost=is_lost)
+
+    def signal(self, receiver: int, flag: int) -> None:
+        def arrive() -> None:
+            if self._tap is not None:
+                self._tap.arrived(Packet(receiver, flag), is_lost=False)
+            self._loop.deliver_signal(receiver, flag)
+
+        self.post(bytes([flag]), self._timers.now, arrive)
 
     def post(self, datagram: bytes, sent: int, deliver: Callable[[], None]) -> None:
         """Carry a datagram, which leaves at the time `sent`. `deliver` is called when it arrives, unless it is lost."""
 
         def arrive() -> None:
             if not self.stops() and self._has_power:
-                self._note(datagram)
+                self._loop.note(self.number, datagram)
                 deliver()
 
         if (due := self.due(len(datagram), sent, is_datagram=True)) is not None:
-            self._timers.call(max(due + self._latency(), sent) - self._timers.now, arrive)
+            self._timers.call(max(due + self._loop.latency(self.number), sent) - self._timers.now, arrive)
 
-    def signal(self, packet: Packet, deliver: Callable[[], None]) -> None:
-        """Carry a packet of a connection that TCP does not repeat if it is lost. It leaves now."""
+    @property
+    def _holds(self) -> bool:
+        """Whether a packet that arrives now may have to wait."""
+        return self.is_blocked or bool(self._kept) or not self.valve.idle(self._timers.now)
 
-        def arrive() -> None:
-            if self._tap is not None:
-                self._tap.arrived(packet)
-            deliver()
-
-        self.post(packet.flag.value, self._timers.now, arrive)
+    def _tell_loop(self) -> None:
+        self._loop.set_faults(self.number, self.is_blocked, bool(self._rules), self._holds)
 
     def _lose(self, packet: Packet) -> None:
         if self._tap is not None:
             self._tap.lost(packet)
-
-    def _latency(self) -> int:
-        return 0 if self._latencies is None else int(self._latencies.uniform(FASTEST, SLOWEST))
-
-    def _arrive(self, packet: Packet) -> None:
-        if not (self.is_blocked or self._kept) and self.valve.idle(self._timers.now):
-            self._deliver(packet)
-            return
-        self._kept.append(packet)
-        if not packet.is_control:
-            self.valve.count(packet.receiver)
-        if not self.stops() and not self._is_held(packet):
-            self._release()
 
     def _is_held(self, packet: Packet) -> bool:
         """A hold lets handshakes pass, as in real time."""
@@ -187,7 +176,11 @@ class Wire(Link):
         if self.is_blocked:
             return
         packets, self._kept = self._kept, []
-        for packet in packets:
+        has_control, self._keeps_control = self._keeps_control, False
+        for place, packet in enumerate(packets):
+            if self._paces and not has_control:  # All others wait too, and they may be thousands.
+                self._kept += packets[place:]
+                return
             rest = packet if self._is_held(packet) else self._deliver_at_pace(packet)
             if rest is not None:
                 self._kept.append(rest)
@@ -210,7 +203,4 @@ class Wire(Link):
         self._release()
 
     def _deliver(self, packet: Packet) -> None:
-        self._note(packet.flag + packet.data)
-        if self._tap is not None:
-            self._tap.arrived(packet)
-        packet.receiver.receive(packet.flag, packet.data)
+        self._loop.deliver(self.number, packet.receiver, packet.flag, packet.data, packet.sent)

@@ -22,9 +22,7 @@ from ..processes.networks.link import CHUNK
 from .call_log import ADAPTER
 from .environment import of_adapter
 from .machine import Machine
-from .relay import Relay
 from .simulation import WORKSPACE, Simulation
-from .tracer import Slice
 from .turns import SimulatedClock
 
 T = TypeVar("T")
@@ -44,18 +42,17 @@ class TracedLauncher:
         self,
         simulation: Simulation,
         clock: SimulatedClock,
-        relay: Relay,
         address: str,
         log: Path,
         variables: Mapping[str, str],
     ) -> None:
-        self.machine = Machine(simulation, ADAPTER, self._ran, address)
+        self.machine = Machine(simulation, ADAPTER, address=address)
         self.machine.look = 0  # Imports read the clock at each lock, and how often depends on Python's search path.
-        self._simulation = simulation
         self._clock = clock
-        self._relay = relay
         self._lines: dict[int, TracedLine] = {}
         self._poll = select.epoll()
+        simulation.loop.watch(self.machine.number, self._poll.fileno(), self._hear)
+        simulation.loop.report_all(self.machine.number, True)  # Each slice may call at the door.
         with _listener(simulation.workspace, DOOR) as door:
             program = f"from {worker.__name__} import call_bench; call_bench()"
             command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / DOOR)]
@@ -65,6 +62,7 @@ class TracedLauncher:
             self.machine.wake()
             self.control: Line = self.line(self._accept(door, log))
             self.descriptors = self._accept(door, log)
+        simulation.loop.report_all(self.machine.number, False)
 
     def line(self, end: socket.socket) -> Line:
         line = TracedLine(socket.socket(fileno=end.detach()), self._clock, self.machine.wake)
@@ -85,10 +83,6 @@ class TracedLauncher:
         if not calls.poll(0):
             raise WorldError(f"the process that starts clients does not start: {tail_of(log)}")
         return door.accept()[0]
-
-    def _ran(self, done: Slice, lasts: int) -> None:
-        self._simulation.timers.call(lasts, self._hear)
-        self._relay.collect(self._simulation.now + lasts, self.machine.wake)
 
     def _hear(self) -> None:
         """A slice has ended, so the bench may know what workers have said in it."""

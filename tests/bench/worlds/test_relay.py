@@ -1,13 +1,18 @@
 """Faults on the network between two traced programs. Each prints what it sees, with the virtual time."""
 
+import gc
 import json
+import os
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 from typing import Any
+from weakref import WeakSet
 
 import pytest
 from traced import needs_tracer
@@ -63,8 +68,8 @@ class Pair:
 
     def __init__(self, simulation: Simulation, folder: Path, capture: PacketCapture | None = None) -> None:
         self.simulation, self.folder = simulation, folder
-        self.relay = Relay(simulation, ADDRESSES, lambda name: self.machines[name].wake(), trace=True, capture=capture)
-        self.machines = {name: self._machine(name) for name in ADDRESSES}
+        self.machines = {name: Machine(simulation, name, address=address) for name, address in ADDRESSES.items()}
+        self.relay = Relay(simulation, ADDRESSES, self.machines, trace=True, capture=capture)
         self.start("server", ECHO)
 
     def start(self, name: str, program: str) -> None:
@@ -83,12 +88,6 @@ class Pair:
 
     def disturb(self, family: Family, **amounts: Any) -> None:
         self.relay.disturb("client", "server", Fault(unit=0, family=family, at=0, lasts=1, **amounts))
-
-    def _machine(self, name: str) -> Machine:
-        def collect(_: object, lasts: int) -> None:
-            self.relay.collect(self.simulation.now + lasts, self.machines[name].wake)
-
-        return Machine(self.simulation, name, collect, ADDRESSES[name])
 
 
 @pytest.fixture
@@ -186,7 +185,7 @@ def test_a_killed_server_s_port_is_in_use_for_a_minute(pair: Pair, has_power: bo
     pair.start("client", "at(0.5); end = dial(); end.recv(1)")
     pair.run(1)
     pair.machines["server"].kill() if has_power else pair.cut_power()
-    pair.relay.collect(pair.simulation.now, pair.machines["server"].wake)
+    pair.relay.collect(pair.machines["server"])
     pair.run(second)
     pair.start("server", "attempt('in', lambda: socket.socket().bind(SERVER))")
     pair.run(second + 1)
@@ -224,7 +223,7 @@ def test_data_for_a_killed_server_does_not_count_as_arrived(pair: Pair) -> None:
     pair.start("client", "at(0.5); end = dial(); at(1.5); end.sendall(b'too late'); at(9)")
     pair.run(1)
     pair.machines["server"].kill()
-    pair.relay.collect(pair.simulation.now, pair.machines["server"].wake)
+    pair.relay.collect(pair.machines["server"])
     pair.run(2)
     assert [each.data for each in pair.relay.undelivered] == [b"too late"]
 
@@ -268,6 +267,38 @@ for _ in range(50):
     before = len([*Path("/proc/self/fd").iterdir()])
     assert [word for word, _ in pair.run(2)] == ["TimeoutError"] * 50
     assert len([*Path("/proc/self/fd").iterdir()]) <= before
+
+
+def test_ends_are_freed_when_both_have_closed(pair: Pair) -> None:
+    pair.start("client", "at(0.5); kept = dial()\nfor _ in range(20): echo(dial())\nsay('done'); at(9)")
+    assert [word for word, _ in pair.run(2)] == ["done"]
+    assert pair.simulation.loop.count_ends() == 2
+
+
+def test_two_runs_at_a_time_do_not_disturb_each_other_and_are_freed(tmp_path: Path) -> None:
+    def hashes(*folders: Path) -> list[tuple[int, str]]:
+        with ExitStack() as stack:
+            pairs = [Pair(stack.enter_context(closing(Simulation(folder, seed=1))), folder) for folder in folders]
+            for made in pairs:
+                made.start("client", "at(0.5); end = dial(); echo(end); at(1.5); echo(end)")
+                made.run(1)
+                relays.add(made.relay)
+            for made in pairs:
+                made.run(2)
+            return [made.relay.arrivals for made in pairs]
+
+    relays: WeakSet[Relay] = WeakSet()
+    alone, *together = (Path(tempfile.mkdtemp(dir=tmp_path)) for _ in range(3))
+    assert hashes(*together) == 2 * hashes(alone)
+    gc.collect()
+    assert not relays
+
+
+def test_an_error_of_a_timer_reaches_the_caller(pair: Pair) -> None:
+    pair.simulation.timers.call(SECOND, partial(os.close, -1))
+    with pytest.raises(OSError, match="Bad file descriptor"):
+        pair.run(2)
+    assert pair.simulation.now == SECOND
 
 
 def test_a_paused_server_accepts_connections_and_answers_later(pair: Pair) -> None:

@@ -113,7 +113,7 @@ def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Pat
     program += "; os.ftruncate(f, 2); os.fsync(f)"
     (tmp_path / "n1").mkdir()
     with closing(Simulation(tmp_path, seed=1)) as simulation:
-        machine = Machine(simulation, "n1", lambda *_: None)
+        machine = Machine(simulation, "n1")
         machine.file_calls = log = FileCalls(simulation, "n1")
         TracedDisk(simulation, machine.number, "n1", has_journal=True).mount()
         machine.start([[sys.executable, "-IS", "-c", program]], "n1", tmp_path / "log")

@@ -34,7 +34,7 @@ def host(tmp_path: Path) -> Iterator[Host]:
 
 
 def run_on_other(host: Host, program: str, log: Path) -> str:
-    other = Machine(host.simulation, "b", lambda *_: None, OTHER)
+    other = Machine(host.simulation, "b", address=OTHER)
     other.start([(*PYTHON, "-c", program)], ".", log)
     other.wake()
     host.run()
@@ -90,7 +90,7 @@ end = socket.socket(socket.AF_UNIX); end.connect("\\0admin"); time.sleep(1)
 _multiprocessing.SemLock._rebuild(0, 1, 1, "/ready").release()
 """
     assert host.run(*PYTHON, "-c", prelude + server) == ""
-    worker = Machine(host.simulation, "adapter", lambda *_: None, ADDRESS)
+    worker = Machine(host.simulation, "adapter", address=ADDRESS)
     worker.start([(*PYTHON, "-c", prelude + adapter)], ".", tmp_path / "log")
     worker.wake()
     assert host.run() == "True\n"

@@ -1,9 +1,9 @@
-// The tracer as a Python module. Its one function takes over the process that calls it (../program.py).
-// The module is empty on other platforms than Linux on x86-64. ../README.md says how the tracer works.
-#define Py_LIMITED_API 0x030b0000
-#include <Python.h>
+// The tracer as a Python module. `serve` takes over the process that calls it (../program.py), and `Loop` is the
+// bench's side. The module is empty on other platforms than Linux on x86-64. ../README.md says how the tracer works.
+#include "../../../../splitbrain/support/python.hpp"
 
 #if defined(__linux__) && defined(__x86_64__)
+#include "loop/type.hpp"
 #include "server.hpp"
 #define HAS_TRACER
 #endif
@@ -21,4 +21,13 @@ PyModuleDef module = {PyModuleDef_HEAD_INIT, "_tracer", nullptr, -1, functions, 
 
 }  // namespace
 
-PyMODINIT_FUNC PyInit__tracer() { return PyModule_Create(&module); }
+PyMODINIT_FUNC PyInit__tracer() {
+    return splitbrain::guarded([] {
+        splitbrain::Ref made(PyModule_Create(&module));
+#ifdef HAS_TRACER
+        splitbrain::Ref type(bench::new_loop_type());
+        if (PyModule_AddObjectRef(made, "Loop", type) < 0) throw splitbrain::PythonError{};
+#endif
+        return made.release();
+    });
+}

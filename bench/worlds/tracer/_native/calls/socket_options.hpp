@@ -1,4 +1,4 @@
-// The options of endpoints. The local socket serves some, and the bench those on timeouts (../../timeouts.py).
+// The options of endpoints. The local socket serves some, and the bench those on timeouts (../loop/timeouts.hpp).
 // ports.hpp reads two. The others are remembered and have no effect.
 #pragma once
 #include "endpoints.hpp"
@@ -51,23 +51,34 @@ inline bool is_left_to_kernel(int level, int name) {
     return level == SOL_SOCKET && !simulated.count(name);
 }
 
-// The options that the bench needs, in the order of `Options` in ../../timeouts.py.
-inline std::string options_for_bench(const Endpoint& end) {
+// The options that the bench serves.
+struct BenchOptions {
+    int keeps_alive;
+    int idle;      // the seconds without a packet from the peer after which keep-alive sends its first probe
+    int interval;  // the seconds between two probes
+    int probes;
+    int user_timeout;  // the milliseconds for which the peer may not answer; 0 for the defaults of Linux
+    int syn_count;
+    int low_water;        // how many bytes make the socket readable
+    int resets_at_close;  // whether SO_LINGER is set, with a time of zero
+};
+
+inline BenchOptions options_for_bench(const Endpoint& end) {
     linger lingers{};
     if (auto given = end.options_of_kernel.find(SO_LINGER); given != end.options_of_kernel.end())
         given->second.copy(reinterpret_cast<char*>(&lingers), sizeof lingers);
     auto of_tcp = [&](int name) { return option_of(end, IPPROTO_TCP, name); };
-    int values[] = {option_of(end, SOL_SOCKET, SO_KEEPALIVE), of_tcp(TCP_KEEPIDLE), of_tcp(TCP_KEEPINTVL),
-                    of_tcp(TCP_KEEPCNT), of_tcp(TCP_USER_TIMEOUT), of_tcp(TCP_SYNCNT),
-                    option_of(end, SOL_SOCKET, SO_RCVLOWAT), lingers.l_onoff && !lingers.l_linger};
-    return bytes_of(values);
+    return {option_of(end, SOL_SOCKET, SO_KEEPALIVE), of_tcp(TCP_KEEPIDLE), of_tcp(TCP_KEEPINTVL),
+            of_tcp(TCP_KEEPCNT), of_tcp(TCP_USER_TIMEOUT), of_tcp(TCP_SYNCNT),
+            option_of(end, SOL_SOCKET, SO_RCVLOWAT), lingers.l_onoff && !lingers.l_linger};
 }
 
 inline std::map<uint32_t, std::string> changed_options;  // by the numbers of the bench's ends
 
 // `known` are the options that the bench has for this end.
-inline void note_options(const Endpoint& end, const std::string& known = options_for_bench({})) {
-    if (std::string present = options_for_bench(end); end.end && present != known) changed_options[end.end] = present;
+inline void note_options(const Endpoint& end, const BenchOptions& known = options_for_bench({})) {
+    std::string present = bytes_of(options_for_bench(end));
+    if (end.end && present != bytes_of(known)) changed_options[end.end] = present;
 }
 
 // The bench gets all changes of a slice in one message.
@@ -87,7 +98,7 @@ inline void inherit_options(const Descriptor& socket, Endpoint& heir, const Endp
 inline void set_endpoint_option(Thread& thread, Channel&, Endpoint& end) {
     int level = thread.argument(1), name = thread.argument(2);
     socklen_t size = thread.argument(4);
-    std::string known = options_for_bench(end);
+    BenchOptions known = options_for_bench(end);
     if (is_left_to_kernel(level, name)) {
         if (execute(thread, SYS_setsockopt) < 0) return;
         auto value = load_array<char>(thread, thread.argument(3), std::min<size_t>(size, sizeof(timeval)));

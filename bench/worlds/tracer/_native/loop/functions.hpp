@@ -1,0 +1,93 @@
+// Passes values between Python and the loop, and calls Python's functions.
+#pragma once
+#include "../../../../../splitbrain/support/python.hpp"
+
+#include <string>
+#include <string_view>
+
+#include "../clock.hpp"
+
+namespace bench {
+
+using splitbrain::PythonError;
+using splitbrain::Ref;
+using tracer::never;
+using tracer::Time;
+
+// Python's numbers have no limit. A time that does not fit here is never reached.
+inline Time clamped(__int128 time) { return std::clamp<__int128>(time, -never, never); }
+
+inline Ref to_python(Ref value) { return value; }
+inline Ref to_python(bool value) { return Ref(PyBool_FromLong(value)); }
+inline Ref to_python(int64_t value) { return Ref(PyLong_FromLongLong(value)); }
+inline Ref to_python(std::string_view bytes) { return Ref(PyBytes_FromStringAndSize(bytes.data(), bytes.size())); }
+
+template <class... Values>
+Ref tuple_of(Values&&... values) {
+    return Ref(PyTuple_Pack(sizeof...(values), static_cast<PyObject*>(to_python(std::forward<Values>(values)))...));
+}
+
+// An argument or a result from Python, which becomes the type that is asked for.
+class Value {
+public:
+    explicit Value(Ref object) : object_(std::move(object)) {}
+
+    bool is_none() const { return object_ == Py_None; }
+
+    template <class Type>
+    Type as() const {
+        if constexpr (std::is_same_v<Type, Ref>) {
+            return Ref::to(object_);
+        } else if constexpr (std::is_same_v<Type, bool>) {
+            return checked(PyObject_IsTrue(object_));
+        } else if constexpr (std::is_same_v<Type, double>) {
+            return checked(PyFloat_AsDouble(object_));
+        } else if constexpr (std::is_same_v<Type, std::string>) {
+            Py_ssize_t size = checked(PyBytes_Size(object_));
+            return std::string(PyBytes_AsString(object_), size);
+        } else if constexpr (std::is_same_v<Type, uint64_t>) {
+            return checked(PyLong_AsUnsignedLongLong(object_));
+        } else {
+            int overflow;
+            int64_t number = checked(PyLong_AsLongLongAndOverflow(object_, &overflow));
+            return static_cast<Type>(overflow ? overflow * never : number);
+        }
+    }
+
+private:
+    Ref object_;
+
+    template <class Result>
+    static Result checked(Result result) {
+        if (result == Result(-1) && PyErr_Occurred()) throw PythonError{};
+        return result;
+    }
+};
+
+// Calls a function, which may be given up meanwhile. Throws if it raises an error, or was given up before.
+template <class... Arguments>
+Value call(const Ref& function, Arguments&&... arguments) {
+    if (!function) throw std::logic_error("the tracer is closed");
+    return Value(Ref(PyObject_CallObject(Ref::to(function), tuple_of(std::forward<Arguments>(arguments)...))));
+}
+
+template <class... Arguments>
+Value call_method(const Ref& object, const char* name, Arguments&&... arguments) {
+    if (!object) throw std::logic_error("the tracer is closed");
+    return call(Ref(PyObject_GetAttrString(object, name)), std::forward<Arguments>(arguments)...);
+}
+
+// Passes on the result of a system call. If the call has failed, raises OSError.
+template <class Result>
+Result or_raise(Result result) {
+    if (result >= 0) return result;
+    PyErr_SetFromErrno(PyExc_OSError);
+    throw PythonError{};
+}
+
+// Lets Python handle signals. Ctrl-C raises an error here.
+inline void handle_signals() {
+    if (PyErr_CheckSignals() < 0) throw PythonError{};
+}
+
+}  // namespace bench

@@ -1,0 +1,155 @@
+// The loop over the virtual time of one run. Unlike the rest of the tracer, it runs in the bench's process.
+// ../_tracer.pyi describes its methods.
+#pragma once
+#include "connections.hpp"
+
+namespace bench {
+
+class Loop {
+public:
+    Loop(int socket, int replies, Ref choose_processor, Ref fail)
+        : requests_(socket, replies, std::move(choose_processor), std::move(fail)) {
+        machines_.collect = [this](Machine& machine, Time sent) { collect(machine.number, sent); };
+    }
+
+    Ref ask(Command command, int64_t node, Time time, Time wall_origin, uint64_t seed, std::string data) {
+        return requests_.ask({command, node, 0, time, wall_origin, seed}, data).fields();
+    }
+
+    void close() {
+        timers_.close();
+        requests_.close();
+        machines_.close();
+        close_network();
+    }
+
+    // Time
+
+    Time now() { return timers_.now(); }
+
+    void plan(Time delay, Ref function, Ref arguments) {
+        timers_.plan(delay, [this, function = std::move(function), arguments = std::move(arguments)] {
+            Ref result(PyObject_CallObject(function, arguments));
+            machines_.has_news = true;
+        });
+    }
+
+    bool step(Ref until) {
+        Time end = until == Py_None ? never : Value(std::move(until)).as<Time>();
+        for (machines_.has_news = false; !machines_.has_news;) {
+            handle_signals();
+            connections_.sweep();
+            if (!timers_.step(end)) return false;
+        }
+        return true;
+    }
+
+    // Machines
+
+    int64_t add_machine(Ref hooks, bool is_on_network, Time wall_origin) {
+        return machines_.add(std::move(hooks), is_on_network, wall_origin).number;
+    }
+
+    void report_all(int64_t machine, bool all) { machines_[machine].reports_all = all; }
+
+    void watch(int64_t machine, int descriptor, Ref hear) {
+        machines_[machine].watched = descriptor;
+        machines_[machine].hear = std::move(hear);
+    }
+
+    void start(int64_t machine, Time lead) { machines_.start(machines_[machine], lead); }
+    void kill(int64_t machine) { machines_.kill(machines_[machine]); }
+    void set_paused(int64_t machine, bool is_paused) { machines_[machine].is_paused = is_paused; }
+    void wake(int64_t machine) { machines_.wake(machines_[machine]); }
+    void drift(int64_t machine, Time gain) { machines_.drift(machines_[machine], gain); }
+    void skip(int64_t machine, Time time) { add(machines_[machine].clock.shown, time); }
+    void jump(int64_t machine, Time step) { add(machines_[machine].wall_origin, step); }
+
+    void run(int64_t machine, std::string input) {
+        machines_[machine].input += input;
+        machines_.run(machines_[machine]);
+    }
+
+    // The network
+
+    void open_network(Ref take_handover, Ref hash) {
+        take_handover_ = std::move(take_handover);
+        connections_.arrivals.hash = std::move(hash);
+    }
+
+    void close_network() {
+        connections_.close_all();
+        for (Wire& wire : wires_) wire.hooks = Ref();
+        take_handover_ = Ref();
+    }
+
+    void collect(int64_t machine, Time sent) {
+        while (take_handover_ && !connections_.collect(sent)) call(take_handover_, machine, sent);
+    }
+
+    int64_t add_wire(Ref hooks, std::string label, Ref random, Time fastest, Time slowest, bool is_tapped) {
+        wires_.push_back({std::move(hooks), label, std::move(random), fastest, slowest, is_tapped});
+        return wires_.size() - 1;
+    }
+
+    void set_faults(int64_t number, bool is_blocked, bool disturbs, bool holds) {
+        Wire& wire = wires_.at(number);
+        std::tie(wire.is_blocked, wire.disturbs, wire.holds) = std::tie(is_blocked, disturbs, holds);
+    }
+
+    Time latency(int64_t wire) { return wires_.at(wire).latency(); }
+    void note(int64_t wire, std::string datagram) { connections_.arrivals.note(now(), wires_.at(wire), datagram); }
+
+    int64_t count_arrivals() {
+        connections_.arrivals.flush();
+        return connections_.arrivals.count;
+    }
+
+    void dial(Ref near, Ref far, int64_t filler, Time sent) {
+        End dialling = end_of(near, true);
+        connections_.dial(std::move(dialling), end_of(far, false), filler, sent);
+    }
+
+    void set_options(std::string records) {
+        for (size_t at = 0; at < records.size(); at += sizeof(uint32_t) + sizeof(tracer::BenchOptions))
+            if (End* end = connections_.find_open(tracer::value_at<uint32_t>(records, at)))
+                connections_.set_options(*end, tracer::value_at<tracer::BenchOptions>(records, at + sizeof(uint32_t)));
+    }
+
+    void deliver(int64_t wire, int64_t receiver, Flag flag, std::string data, Time sent) {
+        connections_.deliver(wires_.at(wire), {receiver, flag, std::move(data), sent});
+    }
+
+    void deliver_signal(int64_t receiver, Flag flag) {
+        if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end, flag);
+    }
+
+    void leave_gap(int64_t receiver) {
+        if (End* end = connections_.find(receiver)) end->has_gap = true;
+    }
+
+    bool is_in_use(uint32_t host, uint16_t port) { return connections_.is_in_use({host, port}); }
+    void cut_power(uint32_t host) { connections_.cut_power(host); }
+    int64_t count_ends() { return connections_.count(); }
+
+private:
+    Timers timers_;
+    Requests requests_;
+    Machines machines_{timers_, requests_};
+    std::deque<Wire> wires_;  // they never move
+    Connections connections_{timers_, requests_, machines_};
+    Ref take_handover_;
+
+    static void add(Time& time, Time more) { time = clamped(__int128(time) + more); }
+
+    // `fields` is an `End` of ../_tracer.pyi.
+    End end_of(PyObject* fields, bool dials) {
+        auto field = [&](int place) { return Value(Ref(PySequence_GetItem(fields, place))); };
+        Port port{field(1).as<uint32_t>(), field(2).as<uint16_t>()};
+        Machine* machine = field(5).is_none() ? nullptr : &machines_[field(5).as<int64_t>()];
+        tracer::Descriptor socket(field(3).as<int>());
+        return {field(0).as<int64_t>(), port, std::move(socket), wires_.at(field(4).as<int64_t>()), machine, dials};
+    }
+};
+
+}  // namespace bench

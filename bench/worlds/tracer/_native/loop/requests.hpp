@@ -1,0 +1,96 @@
+// Sends requests to the tracer's process, and reads its replies. ../server.hpp is the other side.
+#pragma once
+#include "../server.hpp"
+#include "functions.hpp"
+
+namespace bench {
+
+using tracer::Command;
+using tracer::Moment;
+
+struct Reply : tracer::Reply {
+    std::string output, remarks, woken;
+
+    // `Reply` in ../_tracer.pyi
+    Ref fields() const {
+        return tuple_of(time, next, status, int64_t(moment), bool(is_closed), bool(was_forced), bool(has_written),
+                        std::string_view(output), std::string_view(remarks));
+    }
+};
+
+class Requests {
+public:
+    // The descriptors stay Python's. `choose_processor` returns a processor's number, and `fail` raises an error.
+    Requests(int socket, int replies, Ref choose_processor, Ref fail)
+        : socket_(socket), replies_(replies), choose_processor_(std::move(choose_processor)), fail_(std::move(fail)) {}
+
+    int socket() const { return socket_; }
+
+    // `stops` is given each question of the tracer (../points.hpp) with the node's time, and returns the answer.
+    template <class Stops>
+    Reply ask(tracer::Request request, const std::string& data, Stops stops) {
+        if (count_++ % stay == 0 || socket_ < 0) processor_ = call(choose_processor_).as<int64_t>();
+        request.processor = processor_;
+        request.size = data.size();
+        send_all(tracer::bytes_of(request) + data);
+        Reply reply = next_reply();
+        for (; reply.moment == Moment::question; reply = next_reply())
+            send_all(std::string(1, stops(reply.output, reply.time)));
+        return reply;
+    }
+
+    Reply ask(const tracer::Request& request, const std::string& data) {
+        return ask(request, data, [](const std::string&, Time) { return false; });
+    }
+
+    void close() {
+        socket_ = replies_ = -1;
+        choose_processor_ = Ref();
+        fail_ = Ref();
+    }
+
+private:
+    static constexpr uint64_t stay = 500;  // after so many requests the kernel may choose another processor
+
+    int socket_, replies_;
+    Ref choose_processor_, fail_;
+    uint64_t count_ = 0;
+    int64_t processor_ = 0;
+
+    // Other threads of Python run meanwhile, and so do its handlers of signals.
+    template <class Call>
+    static ssize_t blocking(Call system_call) {
+        for (;; handle_signals()) {
+            PyThreadState* state = PyEval_SaveThread();
+            ssize_t count = system_call();
+            PyEval_RestoreThread(state);  // keeps errno
+            if (count >= 0 || errno != EINTR) return count;
+        }
+    }
+
+    // If the tracer has ended, the missing reply shows it.
+    void send_all(std::string_view rest) const {
+        while (!rest.empty()) {
+            ssize_t count = blocking([&] { return send(socket_, rest.data(), rest.size(), MSG_NOSIGNAL); });
+            if (count < 0 && (errno == EPIPE || errno == ECONNRESET)) return;
+            rest.remove_prefix(or_raise(count));
+        }
+    }
+
+    std::string receive(size_t size) const {
+        std::string bytes(size, 0);
+        for (size_t got = 0; got < size;) {
+            ssize_t count = or_raise(blocking([&] { return read(replies_, bytes.data() + got, size - got); }));
+            if (!count) call(fail_);
+            got += count;
+        }
+        return bytes;
+    }
+
+    Reply next_reply() const {
+        auto head = tracer::value_at<tracer::Reply>(receive(sizeof(tracer::Reply)), 0);
+        return {head, receive(head.output_size), receive(head.remarks_size), receive(head.woken_size)};
+    }
+};
+
+}  // namespace bench

@@ -1,0 +1,73 @@
+// The virtual time of a run, which jumps from one event to the next.
+#pragma once
+#include <memory>
+#include <tuple>
+
+#include "functions.hpp"
+
+namespace bench {
+
+class Timers {
+public:
+    Time now() const { return now_; }
+
+    // Events of the same time happen in the order in which they were planned.
+    template <class Action>
+    void plan(Time delay, Action action) {
+        if (is_closed_) return;
+        auto event = std::make_unique<EventOf<Action>>(std::move(action));
+        heap_.push_back({clamped(__int128(now_) + delay), order_++, std::move(event)});
+        std::push_heap(heap_.begin(), heap_.end(), is_later);
+    }
+
+    // Goes to the next event and lets it happen. If there is none up to `until`, goes to that time and returns false.
+    bool step(Time until) {
+        if (heap_.empty() || heap_[0].time > until) {
+            if (until != never) now_ = std::max(now_, until);
+            return false;
+        }
+        std::pop_heap(heap_.begin(), heap_.end(), is_later);
+        Entry next = std::move(heap_.back());
+        heap_.pop_back();
+        now_ = std::max(now_, next.time);
+        next.event->happen();
+        return true;
+    }
+
+    // Drops all events, and those that are planned later.
+    void close() {
+        is_closed_ = true;
+        std::exchange(heap_, {});
+    }
+
+private:
+    // Unlike std::function, it can hold references of Python, which cannot be copied.
+    struct Event {
+        virtual ~Event() = default;
+        virtual void happen() = 0;
+    };
+
+    template <class Action>
+    struct EventOf : Event {
+        Action action;
+        explicit EventOf(Action given) : action(std::move(given)) {}
+        void happen() override { action(); }
+    };
+
+    struct Entry {
+        Time time;
+        uint64_t order;
+        std::unique_ptr<Event> event;
+    };
+
+    std::vector<Entry> heap_;
+    Time now_ = 0;
+    uint64_t order_ = 0;
+    bool is_closed_ = false;
+
+    static bool is_later(const Entry& one, const Entry& other) {
+        return std::tie(one.time, one.order) > std::tie(other.time, other.order);
+    }
+};
+
+}  // namespace bench
