@@ -33,7 +33,7 @@ from .help import Command
 from .jobs import jobs, jobs_option
 from .json_output import Output, json_option, path_of, result_document
 from .recorded_runs import recorded_here
-from .run_output import run_and_show
+from .run_output import run_and_show, shrink_hint
 from .terminal import announce, reporter, show, shown_path
 from .verbosity import verbosity_options
 
@@ -101,10 +101,13 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     result = run_and_show(test, where, "running it again", budget=budget, recording=again, spare=2)
     link_latest(runs_dir, result.directory)
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
+    if shrunk.interrupted:
+        show([shrink_hint(test, result.directory or path, is_begun=True)])
     if emit_test is not None:
         _write(emit_test, emitted(result, emit_test.parent, before.test))
         show([Line(f"Test: {shown_path(emit_test)}", "dim")])
-    more = {"recorded": shown_path(path), "attempts": shrunk.runs, "emitted": path_of(emit_test)}
+    search = {"attempts": shrunk.runs, "finished": not shrunk.interrupted}
+    more = {"recorded": shown_path(path), **search, "emitted": path_of(emit_test)}
     return result.exit_code, lambda: {**result_document(result), **more}
 
 

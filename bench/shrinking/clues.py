@@ -18,13 +18,14 @@ from ..run import RunResult
 
 @dataclass(frozen=True)
 class Clues:
-    """The operations, times and faults of a run's failure. Times are nanoseconds of the world's clock.
+    """The operations, times and faults of the failure of a `run`. Times are nanoseconds of the world's clock.
 
     `evidence` are the operations that show the violation and give it its name, or whose value a failed check names.
     The failure came about between `begin` and `end`, as far as that is known. `spans` has the start and the end of
     each fault that began, by its unit. `aimed` are the units that began at a point of a server's work before `end`.
     """
 
+    run: RunResult
     evidence: Sequence[Operation]
     begin: int
     end: int
@@ -39,13 +40,13 @@ def clues_of(result: RunResult) -> Clues:
     evidence, end = _failure(result, spans)
     aimed = [each.unit for each in begun if each.place is not None and spans[each.unit][0] <= end]
     begin = min((*(each.invoked for each in evidence), *(spans[unit][0] for unit in aimed[-1:]), end))
-    return Clues(evidence, begin, end, spans, aimed)
+    return Clues(result, evidence, begin, end, spans, aimed)
 
 
-def suspects(result: RunResult) -> Iterator[set[int]]:
+def suspects(clues: Clues) -> Iterator[set[int]]:
     """Groups of the test's requests, by their places in it. The failure most likely needs the first groups."""
-    clues, operations = clues_of(result), operations_of_requests(result, result.test)
-    evidence = {each.index for each in (*clues.evidence, *_sources(clues.evidence, result.history.operations))}
+    operations = operations_of_requests(clues.run, clues.run.test)
+    evidence = {each.index for each in (*clues.evidence, *_sources(clues.evidence, clues.run.history.operations))}
     keys, clients = {each.key for each in clues.evidence}, {each.process for each in clues.evidence}
     starts = [start for start, _ in clues.spans.values()]
 
@@ -62,21 +63,21 @@ def suspects(result: RunResult) -> Iterator[set[int]]:
     yield places(lambda each: each.f not in READS)
 
 
-def has_evidence(result: RunResult, test: Test) -> bool:
+def has_evidence(clues: Clues, test: Test) -> bool:
     """Whether a test that repeats the run has a request for each operation of its evidence."""
-    requested = {each.index for each in operations_of_requests(result, test).values()}
-    return all(each.index in requested for each in clues_of(result).evidence)
+    requested = {each.index for each in operations_of_requests(clues.run, test).values()}
+    return all(each.index in requested for each in clues.evidence)
 
 
-def is_named_at_once(result: RunResult) -> bool:
+def is_named_at_once(clues: Clues) -> bool:
     """Whether the anomaly gets its name without any answer that comes after the wrong one."""
-    proof = _proof(result)
+    proof = _proof(clues.run)
     if proof is None or proof.anomaly == LOST:
         return False
     newest = max(proof.operations, key=lambda each: (each.index != proof.culprit, each.invoked))
-    if proof.anomaly == STALE and not _first_read(newest, proof, result.history.operations):
+    if proof.anomaly == STALE and not _first_read(newest, proof, clues.run.history.operations):
         return False
-    return clues_of(result).end == _end_of(proof.operations)
+    return clues.end == _end_of(proof.operations)
 
 
 def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation]:

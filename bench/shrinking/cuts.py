@@ -1,6 +1,6 @@
 """The steps for runs of which a trial costs seconds. They read from the failing run where a large cut may succeed.
 
-They propose tests as the steps of `steps.py` do, but they are given the run, with its evidence and its faults' times.
+They propose tests as the steps of `steps.py` do, but they are given the clues of the smallest run so far.
 """
 
 from collections.abc import Iterator
@@ -17,8 +17,7 @@ from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test
 from ..driving.preparation import resolve
-from ..run import RunResult
-from .clues import clues_of, is_named_at_once, operations_of_requests, suspects
+from .clues import Clues, is_named_at_once, operations_of_requests, suspects
 from .steps import Proposals, earlier_end, fewer, fewer_requests, whole
 
 LEAD: Final = 200 * MILLISECOND
@@ -27,76 +26,74 @@ MOST: Final = 0.75
 """A guess that keeps a larger share of the requests is not worth a trial."""
 
 
-def late_excerpt(result: RunResult, test: Test) -> Iterator[Test]:
+def late_excerpt(clues: Clues, test: Test) -> Iterator[Test]:
     """The test from the last calm moment before its failure, if that saves enough time. `test` repeats the run.
 
     The excerpt has a fault, if the run had one until then. It begins when the run first served a client.
     """
-    clues = clues_of(result)
     spans = sorted((span for span in clues.spans.values() if span[0] <= clues.end), reverse=True)
     begin = min(clues.begin, spans[0][0] if spans else clues.begin) - LEAD
     for start, stop in spans:
         if start - LEAD < begin <= stop:
             begin = start - LEAD
-    began = result.record.started_at
-    served = min((each.invoked for each in result.history.operations if each.outcome == "ok"), default=began)
+    began = clues.run.record.started_at
+    served = min((each.invoked for each in clues.run.history.operations if each.outcome == "ok"), default=began)
     if begin - served > max(LEAD, (min(clues.end, began + test.time) - began) // 4):
-        yield from _excerpt(result, test, begin - began, served - began)
+        yield from _excerpt(clues, test, begin - began, served - began)
 
 
-def early_excerpt(result: RunResult, test: Test) -> Iterator[Test]:
+def early_excerpt(clues: Clues, test: Test) -> Iterator[Test]:
     """The test up to its failure, if that saves enough time. `test` repeats the run."""
-    if clues_of(result).end - result.record.started_at < test.time - LEAD:
-        yield from _excerpt(result, test, 0, 0)
+    if clues.end - clues.run.record.started_at < test.time - LEAD:
+        yield from _excerpt(clues, test, 0, 0)
 
 
-def stopped_at_violation(result: RunResult, test: Test) -> Test:
+def stopped_at_violation(clues: Clues, test: Test) -> Test:
     """The test, ending at its first violation if that is enough to name the failure. `test` repeats the run."""
-    finder = finder_of(cause(result), result.found_by)
+    finder = finder_of(cause(clues.run), clues.run.found_by)
     follows = any(isinstance(each, StreamedChecker) and each.name == finder for each in resolve(test)[1].checkers)
-    return replace(test, stop_on_violation=True) if follows and is_named_at_once(result) else test
+    return replace(test, stop_on_violation=True) if follows and is_named_at_once(clues) else test
 
 
-def run_to_its_end(result: RunResult) -> Proposals:
+def run_to_its_end(clues: Clues) -> Proposals:
     """The test does not stop at its violation. Only a complete run shows what each fault has done."""
-    if result.test.stop_on_violation:
-        yield replace(result.test, stop_on_violation=False)
+    if clues.run.test.stop_on_violation:
+        yield replace(clues.run.test, stop_on_violation=False)
 
 
-def searched_end(result: RunResult) -> Proposals:
+def searched_end(clues: Clues) -> Proposals:
     """If nothing says when the failure came about, the end of the test is searched for."""
-    clues = clues_of(result)
-    if not clues.evidence and clues.end - result.record.started_at >= result.test.time:
-        yield from earlier_end(result.test)
+    if not clues.evidence and clues.end - clues.run.record.started_at >= clues.run.test.time:
+        yield from earlier_end(clues.run.test)
 
 
-def shorter_run(result: RunResult) -> Proposals:
+def shorter_run(clues: Clues) -> Proposals:
     """Only the time of the failure is left."""
-    test = _on_time(result)
-    for proposal in chain(late_excerpt(result, test), early_excerpt(result, test)):
+    test = _on_time(clues)
+    for proposal in chain(late_excerpt(clues, test), early_excerpt(clues, test)):
         if (yield proposal):
             return
 
 
-def plain_faults(result: RunResult) -> Proposals:
+def plain_faults(clues: Clues) -> Proposals:
     """Faults begin and end at the times at which they did. Then none waits for another, and each can be left out."""
-    test, spans = result.test, clues_of(result).spans
+    test, spans = clues.run.test, clues.spans
 
     def plain(fault: Fault) -> Fault:
         is_plain = isinstance(fault.at, int) and fault.until is None
         if is_plain or fault.unit not in spans or fault.after_heal or _waits_for_disk(fault):
             return fault
         start, stop = spans[fault.unit]
-        return replace(_at_its_start(result, fault), lasts=max(1, stop - start), until=None)
+        return replace(_at_its_start(clues, fault), lasts=max(1, stop - start), until=None)
 
     schedule = tuple(map(plain, test.schedule))
     if schedule != test.schedule:
         yield replace(test, schedule=schedule)
 
 
-def faults_near_failure(result: RunResult) -> Proposals:
+def faults_near_failure(clues: Clues) -> Proposals:
     """Only the aimed faults at the failure's place stay, or else the faults that were active while it came about."""
-    test, clues = result.test, clues_of(result)
+    test = clues.run.test
     active = [unit for unit, (start, stop) in clues.spans.items() if start <= clues.end and stop >= clues.begin]
     for units in (clues.aimed[-1:], clues.aimed[-2:], active):
         schedule = whole(tuple(each for each in test.schedule if each.unit in units or each.after_heal))
@@ -104,41 +101,41 @@ def faults_near_failure(result: RunResult) -> Proposals:
             return
 
 
-def requests_near_evidence(result: RunResult) -> Proposals:
+def requests_near_evidence(clues: Clues) -> Proposals:
     """The requests of the evidence stay. More and more of the others join them, until the test fails."""
-    test, kept = _on_time(result), set[int]()
-    for places in suspects(result):
+    test, kept = _on_time(clues), set[int]()
+    for places in suspects(clues):
         kept |= places
         if 0 < len(kept) <= MOST * len(test.requests) and (yield _with_only(test, kept)):
             return
 
 
-def fewer_other_requests(result: RunResult) -> Proposals:
+def fewer_other_requests(clues: Clues) -> Proposals:
     """The requests of the evidence stay, and as few of the others as possible. The least suspect ones go first."""
-    test, (evidence, *groups) = _on_time(result), suspects(result)
+    test, (evidence, *groups) = _on_time(clues), suspects(clues)
     ranked = dict.fromkeys(chain(*map(sorted, groups), range(len(test.requests))))
     others = tuple(place for place in ranked if place not in evidence)
     if others:
         yield from fewer(others, lambda left: _with_only(test, {*evidence, *left}) if evidence or left else None)
 
 
-def fewer_of_all_requests(result: RunResult) -> Proposals:
+def fewer_of_all_requests(clues: Clues) -> Proposals:
     """Requests of the evidence are left out too, because other requests may show the failure in their place."""
-    return fewer_requests(_on_time(result))
+    return fewer_requests(_on_time(clues))
 
 
-def without_each_fault(result: RunResult) -> Proposals:
+def without_each_fault(clues: Clues) -> Proposals:
     """One fault is left out, with those that follow it."""
-    test = result.test
+    test = clues.run.test
     for gone in reversed(test.schedule):
         proposal = replace(test, schedule=whole(tuple(each for each in test.schedule if each.unit != gone.unit)))
         if gone in test.schedule and (yield proposal):
             test = proposal
 
 
-def clients_of_same_servers(result: RunResult) -> Proposals:
+def clients_of_same_servers(clues: Clues) -> Proposals:
     """There are as few clients as possible, while each keeps its server. Clients get the servers in turn."""
-    test, servers = result.test, result.test.servers
+    test, servers = clues.run.test, clues.run.test.servers
     numbers: dict[int, int] = {}
     for thread in sorted({each.thread or 0 for each in test.requests}):
         free = range(thread % servers, thread + 1, servers)
@@ -149,26 +146,26 @@ def clients_of_same_servers(result: RunResult) -> Proposals:
         yield proposal
 
 
-def _on_time(result: RunResult) -> Test:
+def _on_time(clues: Clues) -> Test:
     """The test with each request at the time at which it was made.
 
     A request waits while its client is busy. Without the requests before it, it would come too early.
     """
-    requests = list(result.test.requests)
-    for place, operation in operations_of_requests(result, result.test).items():
+    requests = list(clues.run.test.requests)
+    for place, operation in operations_of_requests(clues.run, clues.run.test).items():
         if requests[place].at is not None:
-            made = result.timing.requested.get(operation.index, operation.invoked)
-            requests[place] = changed(requests[place], at=made - result.record.started_at)
-    return replace(result.test, requests=tuple(requests))
+            made = clues.run.timing.requested.get(operation.index, operation.invoked)
+            requests[place] = changed(requests[place], at=made - clues.run.record.started_at)
+    return replace(clues.run.test, requests=tuple(requests))
 
 
 def _with_only(test: Test, places: set[int]) -> Test:
     return replace(test, requests=tuple(test.requests[place] for place in sorted(places)))
 
 
-def _excerpt(result: RunResult, test: Test, begin: int, to: int) -> Iterator[Test]:
+def _excerpt(clues: Clues, test: Test, begin: int, to: int) -> Iterator[Test]:
     """The requests and faults from the time `begin` of the test until its failure, moved `to` an earlier time."""
-    clues, began, by = clues_of(result), result.record.started_at, begin - to
+    began, by = clues.run.record.started_at, begin - to
     end = min(test.time, clues.end + MILLISECOND - began)
     units = {unit for unit, (start, _) in clues.spans.items() if begin <= start - began < end}
 
@@ -182,7 +179,7 @@ def _excerpt(result: RunResult, test: Test, begin: int, to: int) -> Iterator[Tes
             return replace(fault, at=replace(at, after=max(0, at.after - by)))
         if isinstance(at, Trigger) and _waits_for_disk(fault):
             return replace(fault, at=replace(at, after=to, follows=None))
-        timed = _at_its_start(result, fault)
+        timed = _at_its_start(clues, fault)
         return replace(timed, at=timed.begins - by)
 
     is_late = end == test.time  # The failure may need what follows the heal.
@@ -193,11 +190,11 @@ def _excerpt(result: RunResult, test: Test, begin: int, to: int) -> Iterator[Tes
         yield replace(test, time=end - by, requests=requests, schedule=whole(tuple(map(moved, kept))))
 
 
-def _at_its_start(result: RunResult, fault: Fault) -> Fault:
+def _at_its_start(clues: Clues, fault: Fault) -> Fault:
     """A fault that has begun in the run, with that time in place of its trigger."""
-    effect = next(each for each in result.record.effects if each.unit == fault.unit)
+    effect = next(each for each in clues.run.record.effects if each.unit == fault.unit)
     on = ",".join(effect.targets) if fault.on == "trigger" and effect.targets else fault.on
-    return replace(fault, at=(effect.started or 0) - result.record.started_at, on=on)
+    return replace(fault, at=(effect.started or 0) - clues.run.record.started_at, on=on)
 
 
 def _waits_for_disk(fault: Fault) -> bool:

@@ -16,7 +16,7 @@ from ..driving.preparation import deploy, resolve
 from ..run import RunResult
 from ..worlds.choice import kind_of_test
 from ..worlds.simulated.programs import Programs
-from .clues import has_evidence
+from .clues import Clues, clues_of, has_evidence
 from .cuts import (
     clients_of_same_servers,
     early_excerpt,
@@ -51,6 +51,7 @@ from .steps import (
 from .workers import Workers
 
 Cause = Callable[[RunResult], object]
+Cut = Callable[[Clues], Proposals]
 
 ROUNDS: Final[Sequence[tuple[Sequence[Step], int]]] = (
     ((earlier_end,), 0),
@@ -113,6 +114,7 @@ class Search:
         self._tell = tell
         self._workers = workers
         self._tried: dict[Test, set[int]] = {}
+        self._clues: Clues | None = None
 
     @property
     def over(self) -> bool:
@@ -126,26 +128,31 @@ class Search:
 
     def improve(self, steps: Sequence[Step], noise: int) -> None:
         """Give faults their times, and take these steps, one after the other."""
-        self.take(_faults_without_triggers, noise)
+        if self.result is None:
+            return
+        record = self.result.record
+        self.take(partial(timed_faults, self.result.test, record.effects, record.started_at), noise)
         for step in steps:
-            self.take(_of_test(step), noise)
+            self.take(partial(step, self.result.test), noise)
 
-    def repeat(self, *steps: Callable[[RunResult], Proposals]) -> None:
+    def repeat(self, *steps: Cut) -> None:
         """Take these steps again and again, until the test gets no smaller."""
         size = None
         while self.result is not None and size != (size := _size(self.result.test)):
             self.take_each(*steps)
 
-    def take_each(self, *steps: Callable[[RunResult], Proposals]) -> None:
+    def take_each(self, *steps: Cut) -> None:
         """Take these steps once, without other seeds."""
-        for step in steps:
-            self.take(step, 0)
-
-    def take(self, step: Callable[[RunResult], Proposals], noise: int) -> None:
-        """Try the proposals of one step for the smallest run so far."""
         if self.result is None:
             return
-        begin, answers = partial(step, self.result), list[bool]()
+        for step in steps:
+            if self._clues is None or self._clues.run is not self.result:
+                self._clues = clues_of(self.result)
+            self.take(partial(step, self._clues), 0)
+
+    def take(self, begin: Callable[[], Proposals], noise: int) -> None:
+        """Try the proposals of one step."""
+        answers: list[bool] = []
         proposals, later = begin(), partial(_after_a_pass, begin, answers)
         proposal = next(proposals, None)
         while proposal is not None and not self.over:
@@ -228,10 +235,10 @@ def shrink(
                 _in_rounds(search, result, _rounds_of_a_service(result) if is_service else ROUNDS)
             search.left, search.out_of_time, test = POLISH * cost, over, None
             if is_costly and not result.test.stop_on_violation:
-                search.take(run_to_its_end, 0)
+                search.take_each(run_to_its_end)
             while search.result is not None and test != (test := search.result.test):
                 if is_costly:
-                    search.take(without_each_fault, 0)
+                    search.take_each(without_each_fault)
                 else:
                     search.improve((fewer_faults,), 0)
         except KeyboardInterrupt:
@@ -281,7 +288,7 @@ def _in_few_trials(search: Search, result: RunResult) -> None:
 
     Another seed elects another leader, and so it seldom helps once few clients are left.
     """
-    if not any(search.first(tests, noise) for tests, noise in _first_attempts(result)):
+    if not any(search.first(tests, noise) for tests, noise in _first_attempts(clues_of(result))):
         return
     search.take_each(faults_near_failure, plain_faults, searched_end)
     search.repeat(shorter_run, requests_near_evidence)
@@ -290,13 +297,13 @@ def _in_few_trials(search: Search, result: RunResult) -> None:
     search.take_each(clients_of_same_servers, _of_test(simpler_values))
 
 
-def _first_attempts(result: RunResult) -> Iterator[tuple[Sequence[Test], int]]:
+def _first_attempts(clues: Clues) -> Iterator[tuple[Sequence[Test], int]]:
     """Tests that may repeat the failure of a costly run, the cheapest first, and how many other seeds each gets."""
-    wholes = list(chosen(result))
-    if whole := next((test for test in wholes if has_evidence(result, test)), None):
-        whole = stopped_at_violation(result, whole)
-        early = list(early_excerpt(result, whole))
-        for late in late_excerpt(result, whole):
+    wholes = list(chosen(clues.run))
+    if whole := next((test for test in wholes if has_evidence(clues, test)), None):
+        whole = stopped_at_violation(clues, whole)
+        early = list(early_excerpt(clues, whole))
+        for late in late_excerpt(clues, whole):
             # Together, its trials cost no more than one trial from the start.
             yield [late], min(OTHER_SEEDS, len((*early, whole)[0].requests) // len(late.requests) - 1)
         yield early, 0
@@ -304,12 +311,8 @@ def _first_attempts(result: RunResult) -> Iterator[tuple[Sequence[Test], int]]:
     yield wholes, OTHER_SEEDS
 
 
-def _of_test(step: Step) -> Callable[[RunResult], Proposals]:
-    return lambda result: step(result.test)
-
-
-def _faults_without_triggers(result: RunResult) -> Proposals:
-    return timed_faults(result.test, result.record.effects, result.record.started_at)
+def _of_test(step: Step) -> Cut:
+    return lambda clues: step(clues.run.test)
 
 
 def _after_a_pass(begin: Callable[[], Proposals], answers: Sequence[bool]) -> Iterator[Test]:

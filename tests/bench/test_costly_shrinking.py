@@ -101,9 +101,9 @@ def test_an_error_in_a_trial_is_raised_in_the_search(monkeypatch: pytest.MonkeyP
 
 
 def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> None:
-    whole = next(chosen(stale))
+    clues, whole = clues_of(stale), next(chosen(stale))
     evidence = stale.verdicts[0].evidence[0].operations
-    *_, from_start = cuts = [*late_excerpt(stale, whole), *early_excerpt(stale, whole)]
+    *_, from_start = cuts = [*late_excerpt(clues, whole), *early_excerpt(clues, whole)]
     assert len(from_start.requests) < len(whole.requests)
     for cut in cuts:
         asked = {(each.f, each.key, each.input) for each in cut.requests}
@@ -115,13 +115,13 @@ def test_fewer_clients_ask_the_same_servers(stale: RunResult) -> None:
     request = next(chosen(stale)).requests[0]
     requests = [replace(request, thread=thread) for thread in (4, 9, 13, 4)]
     test = Test("raft", seed=0, servers=3, clients=15, requests=requests)
-    (fewer,) = clients_of_same_servers(replace(stale, test=test))
+    (fewer,) = clients_of_same_servers(clues_of(replace(stale, test=test)))
     assert ([each.thread for each in fewer.requests], fewer.clients) == ([1, 0, 4, 1], 5)
 
 
 def test_the_first_guess_has_the_evidence_and_each_later_one_has_more(stale: RunResult) -> None:
     repeat = run(next(chosen(stale)))
-    guesses = [set(each.requests) for each in requests_near_evidence(repeat)]
+    guesses = [set(each.requests) for each in requests_near_evidence(clues_of(repeat))]
     evidence = {(each.f, each.key, each.input) for each in repeat.verdicts[0].evidence[0].operations}
     assert evidence <= {(each.f, each.key, each.input) for each in guesses[0]}
     assert len(guesses[0]) < len(repeat.test.requests) / 4
@@ -132,7 +132,7 @@ def test_a_request_that_waited_for_its_client_keeps_the_time_at_which_it_was_mad
     """All requests are planned for the start, so each waits for the one before. Alone, it would come at once."""
     whole = next(chosen(stale))
     waited = run(msgspec.structs.replace(whole, requests=[replace(each, at=0) for each in whole.requests]))
-    first = next(fewer_of_all_requests(waited))
+    first = next(fewer_of_all_requests(clues_of(waited)))
     made = [each.invoked - waited.record.started_at for each in waited.history.operations]
     assert len({*made}) > len(made) / 2
     assert sum(each.at in made and each.at > 0 for each in first.requests) > len(made) / 4
@@ -143,7 +143,7 @@ def test_a_fault_after_the_failure_is_left_out_at_once(stale: RunResult) -> None
     late = Fault(unit=999, family="pause", on="s1", at=whole.time + SECOND, lasts=SECOND)
     repeat = run(msgspec.structs.replace(whole, schedule=(*whole.schedule, late), time=whole.time + 3 * SECOND))
     assert 999 in {each.unit for each in repeat.record.effects if each.started}
-    assert late not in next(faults_near_failure(repeat)).schedule
+    assert late not in next(faults_near_failure(clues_of(repeat))).schedule
 
 
 def test_trials_end_at_the_violation_but_the_smallest_run_is_complete(stale: RunResult) -> None:
@@ -168,11 +168,11 @@ def test_the_clues_have_the_later_read_that_names_the_anomaly(
     ]
     history = History.from_records(events)
     verdict = check(history, model="register")
-    result = replace(stale, history=history, verdicts=(verdict,))
+    clues = clues_of(replace(stale, history=history, verdicts=(verdict,)))
     assert verdict.evidence[0].anomaly == anomaly
-    assert {each.index for each in clues_of(result).evidence} >= {1, 2, 3}
-    assert clues_of(result).end == history.operations[3].completed
-    assert not is_named_at_once(result)
+    assert {each.index for each in clues.evidence} >= {1, 2, 3}
+    assert clues.end == history.operations[3].completed
+    assert not is_named_at_once(clues)
 
 
 def test_a_minute_is_enough_to_begin_with_a_default_run_of_servers() -> None:
