@@ -6,6 +6,7 @@ They propose tests as the steps of `steps.py` do, but they are given the clues o
 from collections.abc import Iterator
 from dataclasses import replace as changed
 from itertools import chain
+from statistics import median_low
 from typing import Final
 
 from msgspec.structs import replace
@@ -24,6 +25,10 @@ LEAD: Final = 200 * MILLISECOND
 """For how long before its first fault an excerpt has requests. They open connections, and write the first values."""
 MOST: Final = 0.75
 """A guess that keeps a larger share of the requests is not worth a trial."""
+HEAD_STARTS: Final = (128, 32, 8, 2)
+"""How long before a fault a request is made so that the fault hits its work, in multiples of a request's duration."""
+NEXT_FAULTS: Final = 3
+"""So many faults after a request are suspected of having hit its work."""
 
 
 def late_excerpt(clues: Clues, test: Test) -> Iterator[Test]:
@@ -36,8 +41,7 @@ def late_excerpt(clues: Clues, test: Test) -> Iterator[Test]:
     for start, stop in spans:
         if start - LEAD < begin <= stop:
             begin = start - LEAD
-    began = clues.run.record.started_at
-    served = min((each.invoked for each in clues.run.history.operations if each.outcome == "ok"), default=began)
+    began, served = clues.run.record.started_at, _first_served(clues)
     if begin - served > max(LEAD, (min(clues.end, began + test.time) - began) // 4):
         yield from _excerpt(clues, test, begin - began, served - began)
 
@@ -46,6 +50,29 @@ def early_excerpt(clues: Clues, test: Test) -> Iterator[Test]:
     """The test up to its failure, if that saves enough time. `test` repeats the run."""
     if clues.end - clues.run.record.started_at < test.time - LEAD:
         yield from _excerpt(clues, test, 0, 0)
+
+
+def requests_before_fault(clues: Clues, test: Test) -> Iterator[Test]:
+    """For each suspect fault, a test with that fault and a few requests just before it. `test` repeats the run.
+
+    A check may fail because a fault has hit work that follows an answer, such as a job in a queue. In the run, that
+    work may have waited behind other jobs or for a retry. Alone, it is hit only if it is requested later.
+    """
+    record, kinds = clues.run.record, {each.f for each in clues.evidence}
+    durations = {
+        place: (each.completed or 0) - each.invoked
+        for place, each in operations_of_requests(clues.run, test).items()
+        if each.outcome == "ok" and test.requests[place].at is not None and (each.f in kinds or not kinds)
+    }
+    if len(durations) <= len(HEAD_STARTS) or not any(each.is_check for each in record.findings):
+        return
+    began, usual = record.started_at, median_low(durations.values())
+    first, since = _first_served(clues) - began, min((each.invoked for each in clues.evidence), default=began)
+    plain, last = _with_plain_faults(clues, test), [each for each in test.requests if each.at is None]
+    for start, stop in [span for span in clues.spans.values() if since <= span[0] < began + test.time][:NEXT_FAULTS]:
+        if moments := [at for times in HEAD_STARTS if (at := start - began - times * usual) >= first]:
+            timed = (changed(test.requests[place], at=at) for place, at in zip(durations, moments, strict=False))
+            yield from _excerpt(changed(clues, end=stop), replace(plain, requests=(*timed, *last)), moments[0], first)
 
 
 def stopped_at_violation(clues: Clues, test: Test) -> Test:
@@ -68,27 +95,17 @@ def searched_end(clues: Clues) -> Proposals:
 
 
 def shorter_run(clues: Clues) -> Proposals:
-    """Only the time of the failure is left."""
+    """Only the time of the failure is left, or only a fault with a few requests before it."""
     test = _on_time(clues)
-    for proposal in chain(late_excerpt(clues, test), early_excerpt(clues, test)):
+    for proposal in chain(late_excerpt(clues, test), requests_before_fault(clues, test), early_excerpt(clues, test)):
         if (yield proposal):
             return
 
 
 def plain_faults(clues: Clues) -> Proposals:
     """Faults begin and end at the times at which they did. Then none waits for another, and each can be left out."""
-    test, spans = clues.run.test, clues.spans
-
-    def plain(fault: Fault) -> Fault:
-        is_plain = isinstance(fault.at, int) and fault.until is None
-        if is_plain or fault.unit not in spans or fault.after_heal or _waits_for_disk(fault):
-            return fault
-        start, stop = spans[fault.unit]
-        return replace(_at_its_start(clues, fault), lasts=max(1, stop - start), until=None)
-
-    schedule = tuple(map(plain, test.schedule))
-    if schedule != test.schedule:
-        yield replace(test, schedule=schedule)
+    if (plain := _with_plain_faults(clues, clues.run.test)) != clues.run.test:
+        yield plain
 
 
 def faults_near_failure(clues: Clues) -> Proposals:
@@ -157,6 +174,23 @@ def _on_time(clues: Clues) -> Test:
             made = clues.run.timing.requested.get(operation.index, operation.invoked)
             requests[place] = changed(requests[place], at=made - clues.run.record.started_at)
     return replace(clues.run.test, requests=tuple(requests))
+
+
+def _first_served(clues: Clues) -> int:
+    """The time of the world's clock at which the first successful request was made."""
+    served = (each.invoked for each in clues.run.history.operations if each.outcome == "ok")
+    return min(served, default=clues.run.record.started_at)
+
+
+def _with_plain_faults(clues: Clues, test: Test) -> Test:
+    def plain(fault: Fault) -> Fault:
+        is_plain = isinstance(fault.at, int) and fault.until is None
+        if is_plain or fault.unit not in clues.spans or fault.after_heal or _waits_for_disk(fault):
+            return fault
+        start, stop = clues.spans[fault.unit]
+        return replace(_at_its_start(clues, fault), lasts=max(1, stop - start), until=None)
+
+    return replace(test, schedule=tuple(map(plain, test.schedule)))
 
 
 def _with_only(test: Test, places: set[int]) -> Test:

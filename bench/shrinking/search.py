@@ -25,6 +25,7 @@ from .cuts import (
     fewer_other_requests,
     late_excerpt,
     plain_faults,
+    requests_before_fault,
     requests_near_evidence,
     run_to_its_end,
     searched_end,
@@ -302,8 +303,9 @@ def _first_attempts(clues: Clues) -> Iterator[tuple[Sequence[Test], int]]:
     wholes = list(chosen(clues.run))
     if whole := next((test for test in wholes if has_evidence(clues, test)), None):
         whole = stopped_at_violation(clues, whole)
-        early = list(early_excerpt(clues, whole))
-        for late in late_excerpt(clues, whole):
+        early, lates = list(early_excerpt(clues, whole)), list(late_excerpt(clues, whole))
+        yield [*lates, *requests_before_fault(clues, whole)], 0
+        for late in lates:
             # Together, its trials cost no more than one trial from the start.
             yield [late], min(OTHER_SEEDS, len((*early, whole)[0].requests) // len(late.requests) - 1)
         yield early, 0
