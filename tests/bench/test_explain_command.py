@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,8 @@ from splitbrain import run
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.list import KINDS
 from splitbrain.bench.directories.directory import read_recorded
+from splitbrain.bench.shrinking import workers
+from splitbrain.support import interrupts
 
 MANUAL = (Path(__file__).resolve().parents[2] / "docs/reference/results.md").read_text()
 TWICE = "exactly_once --bug no-table --faults copies.json --seed 0 --operations 20"
@@ -83,6 +86,19 @@ def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytes
     assert re.search(r"How it came about.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)
     shrunk = ask("shrink latest")
     assert shrunk["operations"] <= 2 < shrunk["attempts"]
+    assert shrunk["finished"] is True
+
+
+@pytest.mark.slow
+def test_shrinking_that_a_signal_ends_says_that_it_is_unfinished(
+    ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    recorded = ask(f"run {TWICE} --no-shrink")["run"]
+    monkeypatch.setattr(interrupts, "SAME", -1)  # Both signals count, however quickly they follow each other.
+    monkeypatch.setattr(workers, "run", lambda test, budget: signal.raise_signal(signal.SIGTERM))
+    assert ask(f"shrink {recorded}")["finished"] is False
+    assert main.run(["shrink", recorded]) == 1
+    assert "Shrinking stopped early. To finish it: splitbrain shrink runs/shrunk/" in capsys.readouterr().out
 
 
 def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
