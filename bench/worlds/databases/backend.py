@@ -40,7 +40,7 @@ class Backend(ABC):
     """The address of each server."""
     calm_look = LOOK
     """Seconds between two looks at the role of a server, while no fault waits for a role."""
-    keeps_spares = False
+    recalls_workers = False
     """Whether a client's worker may serve again after a timeout."""
 
     def __init__(self, setting: Setting, workspace: Workspace) -> None:

@@ -240,4 +240,13 @@ def test_a_worker_serves_again_only_if_no_late_answer_can_reach_it(driver: str, 
     assert all(op.output[0] == op.index for op in answered)
     processes, workers = {op.process for op in answered}, {op.output[1] for op in answered}
     assert len(processes) > 4
-    assert len(workers) == (2 if serves_again else len(processes))
+    assert len(workers) == (1 if serves_again else len(processes))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("driver", ["plain", "thread"])
+def test_an_operation_may_time_out_while_its_worker_is_recalled(driver: str) -> None:
+    given = {"options": {"driver": driver}, "clients": 1, "timeout": "8ms", "rate": 1000}
+    answered = [op for op in run("echoes:system", **SHORT | given).history if op.outcome == "ok"]
+    assert all(op.output[0] == op.index for op in answered)
+    assert len({op.process for op in answered}) > 4

@@ -16,20 +16,23 @@ from ...actions import Completed
 from ...crash import out_of_files
 from ..recorder import Recorder
 from ..timers import Timers
-from .launcher import Launcher, error_of
+from .launcher import Launcher, Worker, error_of
 from .mailbox import Mailbox
-from .spare import Spare
+from .recall import Recall
 from .worker import Order, Place, Raised, Sending, packed
 
 
 class Client:
     """`contact` gives the server of its next connection. Answers and unforeseen errors go to `mailbox`.
 
-    With `timers`, a worker may outlive the timeout of its operation as a `Spare`.
+    With `timers`, a worker may outlive the timeout of its operation. The next operation then waits for its `Recall`.
     """
 
     _open: int | None
     """The number of the operation that the worker has not answered yet."""
+    _recall: Recall | None
+    _waiting: Invocation | None
+    """The operation that was invoked during the recall."""
     _site: Site | None
     _server: str
     _renew: bool
@@ -51,11 +54,14 @@ class Client:
         self._mailbox = mailbox
         self._recorder = recorder
         self._timers = timers
-        self._spare: Spare | None = None
         self._start()
 
     def invoke(self, op: Invocation) -> None:
         """Carry out an operation."""
+        if self._recall is not None:
+            self._waiting = op
+            self._recorder.sent(op.operation, "")
+            return
         if self._worker.line.closed:  # the worker has died
             self._start()
         site = self._contact()
@@ -66,17 +72,14 @@ class Client:
             self._worker.line.send_bytes(pickle.dumps(order))
 
     def discard(self) -> None:
-        """Leave the open operation to its worker, and take another. One that has answered stays, with its driver."""
+        """Give up the open operation, and recall or replace its worker. One that has answered keeps its driver."""
         if self._open is None:
             return
-        if self._timers is None:
+        if self._timers is not None and self._recall is None:
+            self._recall = Recall(self._worker, self._mailbox, self._timers, self._end_recall)
+        else:
             self._end_worker()
             self._start()
-        else:
-            late = self._worker
-            self._mailbox.forget(late.line)
-            self._start()
-            self._spare = Spare(late, self._mailbox, self._timers)
 
     def reconnect(self) -> None:
         """Use a new connection from the next operation on."""
@@ -85,17 +88,31 @@ class Client:
     def close(self) -> None:
         """End it. An idle worker closes its connection first."""
         self._end_worker()
-        if self._spare is not None:
-            self._spare.close()
+
+    def _end_recall(self, is_idle: bool) -> None:
+        waiting = self._waiting
+        if is_idle:
+            self._mailbox.forget(self._worker.line)
+            self._take(self._worker)
+        else:
+            self._end_worker()
+            self._start()
+        if waiting is not None:
+            self.invoke(waiting)
 
     def _end_worker(self) -> None:
+        if self._recall is not None:
+            self._recall.cancel()
         line = self._worker.line
         if not line.closed:
             self._mailbox.forget(line)
             (line.close if self._open is None else self._worker.end)()
 
     def _start(self) -> None:
-        self._worker = (self._spare and self._spare.take()) or self._launcher.start(self._place)
+        self._take(self._launcher.start(self._place))
+
+    def _take(self, worker: Worker) -> None:
+        self._worker, self._recall, self._waiting = worker, None, None
         self._open, self._site, self._server, self._renew = None, None, "", False
         self._mailbox.watch(self._worker.line, self._read)
 

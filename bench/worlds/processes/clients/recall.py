@@ -1,0 +1,47 @@
+"""Calls a worker back from an operation that has timed out. A new worker costs as much as many operations."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Final
+
+from splitbrain.support.units import MILLISECOND
+
+from ..timers import Timers
+from .launcher import Worker
+from .mailbox import Mailbox
+from .worker import GiveUp, Idle
+
+GRACE: Final = 20 * MILLISECOND
+"""The time that it has to abandon the operation. A driver in C may not notice that it is interrupted."""
+
+
+class Recall:
+    """Drops the worker's answers until it says that it is `Idle`. `ended` is told whether it has said so in time."""
+
+    def __init__(self, worker: Worker, mailbox: Mailbox[Any], timers: Timers, ended: Callable[[bool], None]) -> None:
+        self._line = worker.line
+        self._ended: Callable[[bool], None] | None = ended
+        with suppress(OSError):  # `_read` finds the end of the worker
+            self._line.send(GiveUp())
+        worker.interrupt()
+        mailbox.forget(self._line)
+        mailbox.watch(self._line, self._read)
+        timers.call(GRACE, self._end, False)
+
+    def cancel(self) -> None:
+        """Do not call `ended`."""
+        self._ended = None
+
+    def _end(self, is_idle: bool) -> None:
+        ended, self._ended = self._ended, None
+        if ended is not None:
+            ended(is_idle)
+
+    def _read(self) -> None:
+        try:
+            answer = self._line.recv()
+        except (EOFError, OSError):
+            self._end(False)
+            return
+        if isinstance(answer, Idle):
+            self._end(True)
