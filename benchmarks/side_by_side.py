@@ -3,7 +3,8 @@
     python benchmarks/side_by_side.py OTHER_PYTHON [--seeds 1] [--time 10s] [--repeats 0] [SYSTEM...]
 
 OTHER_PYTHON is the Python of an environment with the other version. The two versions take turns, and each run is a
-new process. Its CPU seconds include the tracer, the servers and the clients. Its memory is that of the largest process.
+new process. Its CPU seconds include the tracer, the servers and the clients. So does its memory, which is the
+largest sum of their proportional set sizes.
 With `--repeats`, this version runs each seed so many more times, and the last column counts the equal runs.
 """
 
@@ -12,9 +13,11 @@ import shlex
 import subprocess
 import sys
 from statistics import geometric_mean
+from time import sleep
 
 import click
 import msgspec
+from simulated_servers import children_seconds, megabytes
 
 SYSTEMS = ("etcd", "redis", "nats", "postgres")
 PROGRAM = """
@@ -40,14 +43,16 @@ class Measured(msgspec.Struct, frozen=True):
 def measure(python: str, test: dict[str, object]) -> Measured:
     """Raises ClickException if the run ends with an error."""
     command = [python, "-P", "-c", PROGRAM, msgspec.json.encode(test).decode()]
+    before, largest = children_seconds(), 0.0
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=os.environ | {"PYTHONHASHSEED": "0"}) as process:
-        assert process.stdout is not None
-        output = process.stdout.read()
-        _, status, usage = os.wait4(process.pid, 0)
-    if status:
+        while process.poll() is None:
+            largest = max(largest, megabytes(process.pid))
+            sleep(1)
+        output = process.communicate()[0]
+    if process.returncode:
         raise click.ClickException(f"{shlex.quote(python)} cannot run {test['system']}: see the error above")
     operations, faults, event_log = msgspec.json.decode(output, type=tuple[int, int, str])
-    return Measured(usage.ru_utime + usage.ru_stime, usage.ru_maxrss >> 10, operations, faults, event_log)
+    return Measured(children_seconds() - before, round(largest), operations, faults, event_log)
 
 
 @click.command(help=__doc__)
