@@ -61,12 +61,16 @@ def blame(result: RunResult, run: Callable[[Test], RunResult]) -> Blamed:
     return Blamed(changed(found.result, record=record), minds_idle=True)
 
 
-def last_move(result: RunResult) -> str:
-    """The family of the last fault before the failure that was not aimed at a site; "" if there was none."""
+def family_of_last_move(result: RunResult) -> str:
+    """The family of the move in or after which the run has failed; "" if there was none.
+
+    A move may have several faults, such as kills during a partition. The one that began first stands for it.
+    """
     failed = _time_of_failure(result)
-    moves = [(each.started, each.family) for each in result.record.effects if each.place is None]
-    earlier = [(started, family) for started, family in moves if started is not None and started <= failed]
-    return max(earlier)[1] if earlier else ""
+    moves = [each for each in result.record.effects if each.place is None and each.started is not None]
+    begun = sorted((each for each in moves if (each.started or 0) <= failed), key=lambda each: each.started or 0)
+    active = [each for each in begun if each.stopped is None or each.stopped >= failed]
+    return next((each.family for each in (*active, *reversed(begun))), "")
 
 
 class _Repeats:

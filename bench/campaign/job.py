@@ -112,7 +112,7 @@ def _run(
 
 def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[RunResult, RunSites | None]:
     """The sites are those of the first run, and the result is that of the run which is blamed, and kept."""
-    from ..aiming.blame import Blamed, blame, last_move  # Most jobs do without these.
+    from ..aiming.blame import Blamed, blame, family_of_last_move  # Most jobs do without these.
     from ..aiming.value_size import with_fitting_values
 
     def repeat(test: Test) -> RunResult:
@@ -136,7 +136,7 @@ def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[R
         blamed=aim.blamed,
         needs_earlier_faults=bool(aim.blamed) and not aim.only,
         unplaced=cause(result) if result.found_by and not (aim.only or was_interrupted) else "",
-        masked_by=last_move(result) if result.found_by and not aim.blamed else "",
+        masked_by=family_of_last_move(result) if result.found_by and not aim.blamed else "",
         minds_idle=sites.minds_idle or found.minds_idle,
         minds_large_values=first.test.options != job.test.options,
     )

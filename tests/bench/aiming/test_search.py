@@ -58,7 +58,7 @@ def test_a_flaw_is_found_and_placed(flaw, places, tmp_path):
 @pytest.mark.long
 def test_a_failure_that_any_power_failure_causes_has_no_place(tmp_path):
     *_, last = search("never-syncs", tmp_path, 4)
-    assert (last.grade, last.place) == ("invalid", "")
+    assert (last.grade, last.place, last.sites.masked_by) == ("invalid", "", "power")
 
 
 def test_the_correct_server_passes_at_all_its_sites(tmp_path):
