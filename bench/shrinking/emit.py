@@ -32,6 +32,7 @@ LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests")
 TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
 LINE: Final = 88
 """So many characters stand in a line, as formatters have it."""
+WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is made in the folder of its run."
 WHY_ORIGINAL: Final = (
     "The shrunk test fails only with its exact timing. Another version of the server has another timing, so it may "
     "pass that test and still have the bug. The original run has many more chances to show the bug. To be surer of a "
@@ -55,8 +56,11 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
         comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {command(replace(original, plan=None))}")
         functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, folder, comment))
     # The tests stand outside of the functions, whose code pytest prints when they fail.
-    constants = [_constant(constant, each) for constant, each in tests.items()]
-    head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), *constants))
+    is_inside = _has_paths(test)
+    constants = "\n\n".join(_constant(constant, each, 4 * is_inside) for constant, each in tests.items())
+    if is_inside:
+        constants = f"# {WHY_FOLDER}\nwith chdir({_way_back(folder)}):\n{constants}"
+    head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), constants))
     return "\n\n\n".join((head, *functions)) + "\n"
 
 
@@ -81,8 +85,9 @@ def _imports(tests: Sequence[Test]) -> list[str]:
     return [*standard, *sorted([f"from splitbrain import {names}", *system])]
 
 
-def _constant(name: str, test: Test) -> str:
-    return "\n".join(folded(Bracketed(f"{name} = Test(", tuple(_arguments(test)), ")"), LINE)).removesuffix(",")
+def _constant(name: str, test: Test, indent: int) -> str:
+    code = Bracketed(f"{name} = Test(", tuple(_arguments(test)), ")")
+    return "\n".join(folded(code, LINE, indent)).removesuffix(",")
 
 
 def _function(name: str, constant: str, test: Test, folder: Path, comment: Sequence[str] = ()) -> str:

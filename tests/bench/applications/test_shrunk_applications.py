@@ -1,12 +1,15 @@
 """Failures of applications become small, also if a fault must hit a job that has waited in a queue."""
 
+from contextlib import chdir
 from pathlib import Path
+from runpy import run_path
 
 import pytest
 from compose_files import write
 from traced import needs_tracer
 
 from splitbrain import Fault, Request, run
+from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.reports.cause import cause
 
@@ -41,3 +44,11 @@ def test_a_job_that_waited_behind_others_is_lost_without_them(project: Path) -> 
     small = shrink(failed, cause).result
     assert small is not None
     assert (len(small.history), small.record.faults_begun, cause(small)) == (1, 1, cause(failed))
+
+
+def test_an_emitted_test_has_the_defaults_of_its_application_in_any_folder(project: Path) -> None:
+    write(project, QUEUE | {"tests/eventually_finished": "exit 1"})
+    failed = run("compose.yaml", world="simulated", seed=1, time="1s", faults="none")
+    (file := project / "test_emitted.py").write_text(emitted(failed))
+    with chdir(project.parent):
+        assert run_path(str(file))["TEST"] == failed.test
