@@ -90,8 +90,12 @@ class Aimer:
         return self.servers[server].tries <= 1 and all(each.up and not each.tries for each in others)
 
     def _wants(self, server: str, site: str) -> bool:
-        if self._aim.only:
-            return site in self._aim.only
+        only = self._aim.only
+        if len(only) > 1:  # The first site is tried in a server that serves, and the next in its recovery from that.
+            step = self.servers[server].tries
+            return step == len(self.faults) % len(only) and site == only[step]
+        if only:
+            return site in only
         tries = self._tried[site]
         if site in self._aim.spared or tries + max(rank(site), self.servers[server].tries) >= self.level:
             return False
