@@ -31,11 +31,15 @@ def chronicle(run: JudgedRun, *, operations: int, lines: int, traffic: int) -> l
         return []
     leaders = [each for each in servers.roles if each.role in PRIMARY_ROLES]
     seen = (Entry(each.start, "role", each.server, f"is seen as {plain(each.role)}") for each in leaders)
+    faults = _nearest(sorted(_faults(run), key=lambda each: each.time), time, lines)
+    # A kill at a site has the same time as the server's last calls, and must come after them.
+    called = {each.time for each in servers.excerpt if each.kind == "file"}
     entries = [
-        *_nearest(sorted(_faults(run), key=lambda each: each.time), time, lines),
+        *(each for each in faults if each.time not in called),
         *_nearest(sorted(seen, key=lambda each: each.time), time, lines // 4),
         *_operations(run, time, operations),
         *(each for each in servers.excerpt if each.rank < traffic),
+        *(each for each in faults if each.time in called),
         *_nearest(_log_lines(servers.logs, "log", time, lines), time, lines),
         *_nearest(_log_lines(servers.events, "event", time, lines), time, lines),
     ]

@@ -1,6 +1,7 @@
 """The aimed search on a small real server: it finds each flaw, names its place, and leaves the correct server alone."""
 
 import json
+import re
 from itertools import count
 from pathlib import Path
 
@@ -51,7 +52,7 @@ def search(flaw, runs, most, **job):
 def test_a_flaw_is_found_and_placed(flaw, places, tmp_path):
     *_, last = search(flaw, tmp_path, 6)
     assert last.grade == "invalid"
-    assert any(word in last.place for word in places)
+    assert any(word in last.place for word in places), last.sites.blamed
     assert run(replace(store(flaw, seed=last.seed), plan=last.plan)).grade == "invalid"
 
 
@@ -89,6 +90,9 @@ def test_the_command_names_the_place_and_shrinks_to_that_kill(tmp_path, monkeypa
     (tried,) = json.loads(Path("runs/sites.json").read_text())["tried"].values()
     assert "write1 new > remove log" in tried
     assert "remove log > rename new to snapshot" not in tried, "the next search must begin there"
+    command(["explain"])
+    events = capsys.readouterr().out.partition("The events that bear on it")[2]
+    assert re.search(r"n1 removes `log`\n.* just before it renames `new` .*\n.* n1 is killed\n", events)
 
     assert command(["shrink", "--emit-test", "test_found.py"]) == 1
     assert place in capsys.readouterr().out
