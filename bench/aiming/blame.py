@@ -67,10 +67,13 @@ def family_of_last_move(result: RunResult) -> str:
     A move may have several faults, such as kills during a partition. The one that began first stands for it.
     """
     failed = _time_of_failure(result)
-    moves = [each for each in result.record.effects if each.place is None and each.started is not None]
-    begun = sorted((each for each in moves if (each.started or 0) <= failed), key=lambda each: each.started or 0)
-    active = [each for each in begun if each.stopped is None or each.stopped >= failed]
-    return next((each.family for each in (*active, *reversed(begun))), "")
+    moves = (each for each in result.record.effects if each.place is None)
+    begun = [each for each in moves if each.started is not None and each.started <= failed]
+    if not begun:
+        return ""
+    begun.sort(key=lambda each: each.started or 0)
+    active = (each for each in begun if each.stopped is None or each.stopped >= failed)
+    return next(active, begun[-1]).family
 
 
 class _Repeats:

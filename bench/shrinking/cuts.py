@@ -59,17 +59,20 @@ def requests_before_fault(clues: Clues, test: Test) -> Iterator[Test]:
     work may have waited behind other jobs or for a retry. Alone, it is hit only if it is requested later.
     """
     record, kinds = clues.run.record, {each.f for each in clues.evidence}
+    if not any(each.is_check for each in record.findings):
+        return
     durations = {
         place: (each.completed or 0) - each.invoked
         for place, each in operations_of_requests(clues.run, test).items()
         if each.outcome == "ok" and test.requests[place].at is not None and (each.f in kinds or not kinds)
     }
-    if len(durations) <= len(HEAD_STARTS) or not any(each.is_check for each in record.findings):
+    if len(durations) <= len(HEAD_STARTS):
         return
     began, usual = record.started_at, median_low(durations.values())
     first, since = _first_served(clues) - began, min((each.invoked for each in clues.evidence), default=began)
     plain, last = _with_plain_faults(clues, test), [each for each in test.requests if each.at is None]
-    for start, stop in [span for span in clues.spans.values() if since <= span[0] < began + test.time][:NEXT_FAULTS]:
+    later_faults = [(start, stop) for start, stop in clues.spans.values() if since <= start < began + test.time]
+    for start, stop in later_faults[:NEXT_FAULTS]:
         if moments := [at for times in HEAD_STARTS if (at := start - began - times * usual) >= first]:
             timed = (changed(test.requests[place], at=at) for place, at in zip(durations, moments, strict=False))
             yield from _excerpt(changed(clues, end=stop), replace(plain, requests=(*timed, *last)), moments[0], first)

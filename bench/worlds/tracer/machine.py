@@ -22,7 +22,7 @@ APART: Final = 3 * MILLISECOND
 class Machine:
     """Runs in slices, each until all its threads wait. The loop plans and runs them (_native/loop/machines.hpp).
 
-    `ran` is called with a slice and with the time from now to its end (nanoseconds). What the programs have done must
+    `ran` is called with a slice and with the time from now to its end (nanoseconds). The effects of the slice must
     not reach other machines sooner. A machine with an `address` connects through the relay, and `ran` is not told of
     its slices that have only used the network.
     """
