@@ -12,10 +12,16 @@ from stored_plans import stored
 
 from splitbrain import ContractError, Fault, FaultModel, Test, Tolerance, UsageError, run, service
 from splitbrain.bench.cli import replay
+from splitbrain.bench.definition.generators import Update
+from splitbrain.bench.driving.outage import Outages
 from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.worlds.actions import Inject
+from splitbrain.bench.worlds.running.injector import SEEN_WITHIN
+from splitbrain.histories.event import Completion, Invocation
 from splitbrain.nemesis.outages import LONGEST, Target, outages
+from splitbrain.nemesis.plan import Outline
 
 SECOND = 10**9
 DATABASE = FaultModel({"server": Tolerance(kill=1, pause=1)}, None, "", leaders=True, foreign=True, tempo=4)
@@ -74,6 +80,26 @@ def test_the_operations_of_the_test_are_spread_over_the_outage():
 
 
 @pytest.mark.slow
+def test_in_real_time_clients_go_on_while_the_fault_waits_for_its_first_symptom():
+    """A running cluster reports a fault only after a symptom, and an operation without an answer may be the only one."""
+    fault, test = outage(), made("seen", operations=400)
+    course = Outages(test, [fault], Outline(time=30 * SECOND), real_time=True)
+    course.begin(0)
+    course.is_due(fault, 0)
+    now, injected, times = 0, None, []
+    while now < 20 * SECOND:
+        if Inject(fault) in course.actions(now):
+            injected = now
+        if course.next_operation() <= now:
+            op = Invocation(operation=len(times), process=0, f="add", time=now)
+            course.observe(Update(0, op))
+            course.observe(Update(0, op, Completion(operation=op.operation, process=0, outcome="ok", time=now)))
+            times.append(now)
+        now += SECOND // 100
+    assert len([time for time in times if injected + 2 * SECOND < time < injected + SEEN_WITHIN]) >= 3
+    assert len(times) <= test.operations / 2
+
+
 def test_clients_wait_longer_under_a_fault_with_a_timeout():
     result = run(made("correct", schedule=outage("pause", on="s3", lasts=5 * SECOND, linger=0, timeout=9 * SECOND)))
     during = [each for each in result.history.operations if each.invoked > result.record.effects[0].started]
