@@ -75,8 +75,8 @@ POLISH: Final = 15
 """How many times as many come on top of that for what only makes the test easier to read."""
 TRY: Final = 100
 """So many events cost as much as whatever else belongs to a try."""
-OTHER_SEEDS: Final = 4
-"""How many other seeds the first cut of a costly run is tried with."""
+OTHER_SEEDS, MANY_SEEDS = 4, 24
+"""How many other seeds the first cut of a costly run is tried with: at first, and if the failure needs luck."""
 
 
 @dataclass(frozen=True)
@@ -299,8 +299,12 @@ def _in_few_trials(search: Search, result: RunResult) -> None:
 
 
 def _first_attempts(clues: Clues) -> Iterator[tuple[Sequence[Test], int]]:
-    """Tests that may repeat the failure of a costly run, the cheapest first, and how many other seeds each gets."""
-    wholes = list(chosen(clues.run))
+    """Tests that may repeat the failure of a costly run, the cheapest first, and how many other seeds each gets.
+
+    Even the whole test has another timing than the run, because only an outage asks for roles so often. If it passes,
+    the failure needs luck, and a short trial has that as often as a long one.
+    """
+    wholes, lates = list(chosen(clues.run)), list[Test]()
     if whole := next((test for test in wholes if has_evidence(clues, test)), None):
         whole = stopped_at_violation(clues, whole)
         early, lates = list(early_excerpt(clues, whole)), list(late_excerpt(clues, whole))
@@ -310,6 +314,7 @@ def _first_attempts(clues: Clues) -> Iterator[tuple[Sequence[Test], int]]:
             yield [late], min(OTHER_SEEDS, len((*early, whole)[0].requests) // len(late.requests) - 1)
         yield early, 0
     yield wholes, 0
+    yield lates, MANY_SEEDS
     yield wholes, OTHER_SEEDS
 
 

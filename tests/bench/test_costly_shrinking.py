@@ -111,6 +111,19 @@ def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> N
         assert all(0 <= fault.begins < cut.time for fault in cut.schedule)
 
 
+def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
+    stale: RunResult, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def is_lucky(result: RunResult) -> bool:
+        return result is stale or result.test.seed == 3 * search.OTHER_SEEDS
+
+    whole, told = next(chosen(stale)), list[RunResult]()
+    excerpt = msgspec.structs.replace(whole, requests=whole.requests[:10])
+    monkeypatch.setattr(search, "late_excerpt", lambda clues, test: [excerpt])
+    shrink(stale, is_lucky, tell=told.append, over=lambda: len(told) > 0)
+    assert [each.test.requests for each in told] == [excerpt.requests]
+
+
 def test_fewer_clients_ask_the_same_servers(stale: RunResult) -> None:
     request = next(chosen(stale)).requests[0]
     requests = [replace(request, thread=thread) for thread in (4, 9, 13, 4)]
