@@ -79,9 +79,8 @@ def test_the_operations_of_the_test_are_spread_over_the_outage():
         assert any(since <= time / SECOND < 3 * since for time in asked), since
 
 
-@pytest.mark.slow
 def test_in_real_time_clients_go_on_while_the_fault_waits_for_its_first_symptom():
-    """A running cluster reports a fault only after a symptom, and an operation without an answer may be the only one."""
+    """A running cluster reports a fault only after a symptom. An unanswered operation may be the only one."""
     fault, test = outage(), made("seen", operations=400)
     course = Outages(test, [fault], Outline(time=30 * SECOND), real_time=True)
     course.begin(0)
@@ -100,6 +99,7 @@ def test_in_real_time_clients_go_on_while_the_fault_waits_for_its_first_symptom(
     assert len(times) <= test.operations / 2
 
 
+@pytest.mark.slow
 def test_clients_wait_longer_under_a_fault_with_a_timeout():
     result = run(made("correct", schedule=outage("pause", on="s3", lasts=5 * SECOND, linger=0, timeout=9 * SECOND)))
     during = [each for each in result.history.operations if each.invoked > result.record.effects[0].started]
