@@ -1,10 +1,11 @@
 """Searches one system for some CPU seconds, and prints the result as a row of a table.
 
     python benchmarks/hunt.py SYSTEM [--limit 60] [--seed 1] [--servers N] [--workload NAME] [-o NAME=VALUE]...
-        [--binary PROGRAM=PATH]...
+        [--binary PROGRAM=PATH]... [--faults NAMES]
 
 A server gets only the aimed runs of `splitbrain run --until-failure`, and a compose file gets all runs. The search goes
 on after a failure, and keeps each failed run. Its seconds include the servers, and the repeats that place a failure.
+Faults without kills and power failures, such as `--faults corruption,partition`, are drawn and not aimed.
 """
 
 from collections import Counter
@@ -45,6 +46,7 @@ def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
 @click.option("--seed", default=1, help="The first seed.")
 @click.option("--servers", type=int)
 @click.option("--workload")
+@click.option("--faults")
 @click.option("-o", "options", multiple=True, help="A setting of the system.")
 @click.option("--binary", "binaries", multiple=True, help="Where a program of the system is.")
 @click.option("--runs-dir", default="runs", type=click.Path(path_type=Path), help="Where failed runs are kept.")
