@@ -22,6 +22,7 @@ services:
     restart: always
 
 x-splitbrain:
-  within: 300s
+  # A worker of RQ that dies during maintenance leaves a lock for 899 s. After that, RQ waits 60 s for a fetched job.
+  within: 1100s
   options:
     LIBRARY: [rq, dramatiq, arq]
