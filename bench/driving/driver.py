@@ -90,7 +90,9 @@ def drive(
             for action in runner.next(world.now):
                 world.perform(action)
             wake = runner.wake
-            for report in world.advance(wake if until is None else min(until, wake or until)):
+            if until is not None and (wake is None or until < wake):
+                wake = until
+            for report in world.advance(wake):
                 runner.handle(report, world.now)
                 if watch is not None:
                     watch.report(report, world.now)

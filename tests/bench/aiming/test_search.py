@@ -18,6 +18,9 @@ from splitbrain.bench.campaign.job import NOT_PLACED, Job, carry_out
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.driving.preparation import prepare
+from splitbrain.bench.inquiry import snapshot
+from splitbrain.support.units import SECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -135,6 +138,17 @@ def test_an_aimed_run_keeps_to_the_given_time():
     test = store("none", time="2s")
     result = run(aimed(test, first_aim(test), SiteTable()))
     assert max(effect.started for effect in result.record.effects) < 3e9
+
+
+def test_a_stopped_replay_of_an_aimed_run_has_the_recorded_answers(tmp_path, monkeypatch):
+    """An aimed run asks to be woken at time 0, which once meant "never"."""
+    monkeypatch.setattr(snapshot, "_cores", lambda *_: ())
+    test = store("none", time="3s")
+    whole = run(aimed(test, first_aim(test), SiteTable()))
+    stopped = snapshot.take_snapshot(prepare(whole.test, whole.plan), 2 * SECOND, tmp_path, lambda _: None, pcap=False)
+    early = [each for each in whole.history.operations if each.outcome == "ok" and each.completed < 1.9 * SECOND]
+    assert len(early) > 10
+    assert all(each in stopped.history.operations for each in early)
 
 
 def test_an_interrupted_aimed_run_is_kept(tmp_path):
