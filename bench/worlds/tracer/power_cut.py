@@ -87,7 +87,9 @@ def cut_power(
 
     before, after = {*seen.walk()}, {*kept.tree.walk()}
     renamed = {path: "its name" * (family == "power") for path, _ in before ^ after}
-    return dict(sorted(({path: losses[inode] for path, inode in after if inode in losses} | renamed).items()))
+    damaged = {path: losses[inode] for path, inode in after if inode in losses}
+    both = {path: f"{renamed[path]}; {damaged[path]}".strip("; ") for path in renamed.keys() & damaged.keys()}
+    return dict(sorted((damaged | renamed | both).items()))
 
 
 def _surviving_sectors(

@@ -290,6 +290,13 @@ def test_a_few_power_failures_in_turn_keep_a_rename_without_its_data_and_lose_it
     assert found == {b"older", b""}
 
 
+def test_the_loss_of_a_name_does_not_hide_the_loss_of_data(start: Start) -> None:
+    machine = start("-c", PRELUDE + "os.write(opened(), b'newer'); os.rename('d/b', 'x')")
+    machine.run()
+    machine.cut(family="power", turn=0)
+    assert machine.lost["d/b"].startswith("its name; ")
+
+
 def test_msync_covers_only_its_pages(start: Start) -> None:
     program = "m = mmap.mmap(opened(path='a'), 6000); m[:] = b'new' * 2000; m.flush(4096, 1)"
     machine = start("-c", PRELUDE + program)
