@@ -28,6 +28,7 @@ class Checked:
     passed: tuple[str, ...] = ()
     finding: Finding | None = None
     problem: str = ""
+    warning: str = ""
 
 
 def run_checks(
@@ -42,9 +43,8 @@ def run_checks(
             return Checked(passed, problem=f"the check {check.name} did not finish: {_words(error)}")
         if output:
             sentence = _in_one_line(output)
-            return Checked(
-                passed, Finding(monitor=check.name, sentence=sentence, node=site.name, time=clock.now, is_check=True)
-            )
+            finding = Finding(monitor=check.name, sentence=sentence, node=site.name, time=clock.now, is_check=True)
+            return Checked(passed, finding, warning=_may_be_late(check) if goes_on() else "")
         passed += (check.name,)
     return Checked(passed)
 
@@ -64,6 +64,13 @@ def _output_of(check: Check, call: Caller, site: Site, clock: RunClock, goes_on:
                 raise
         clock.sleep(min(pause, max(0, end - clock.now) / SECOND))
         pause = min(2 * pause, LONGEST_PAUSE)
+
+
+def _may_be_late(check: Check) -> str:
+    """Work that waits for a long timeout looks like lost work: RQ's lock of a dead worker lasts 15 minutes."""
+    if not (seconds := seconds_of("within", check.within)):
+        return ""
+    return f"{check.name} was tried for {seconds:g} s: if a timeout or a lock may last longer, raise `within`"
 
 
 def _words(error: Exception) -> str:

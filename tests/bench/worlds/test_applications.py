@@ -45,6 +45,7 @@ class TestSimulated:
         result = simulated("skips", directory=tmp_path / "run")
         assert (result.grade, result.record.sentence) == ("invalid", "check all_done failed: job 103 is not done")
         assert cause(result) == "all_done"
+        assert any(each.startswith("all_done was tried for 40 s") for each in result.record.warnings)
         assert result.record.story is not None
         asked, *others = (each.text for each in result.record.story.sentences)
         assert asked.endswith("requests submit 103: done")
