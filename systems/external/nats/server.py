@@ -50,7 +50,7 @@ class Nats(Database):
         streams = _streams(seen)
         meta = seen.get("meta_cluster", {})
         everybody = meta.get("cluster_size") == len(site.addresses)
-        return bool(meta.get("leader")) and everybody and all(one["cluster"].get("leader") for one in streams)
+        return bool(meta.get("leader")) and everybody and all(map(_is_replicated, streams))
 
     def set_up(self, site: Site) -> None:
         with closing(Bucket(replace(site, timeout=CREATION))) as bucket:
@@ -65,6 +65,11 @@ class Nats(Database):
 
     def differences(self, sites: Sequence[Site]) -> str:
         return unequal(sites, _contents)
+
+
+def _is_replicated(stream: dict[str, Any]) -> bool:
+    """A server that has refused its damaged Raft snapshot goes on running, and lists the stream without replicas."""
+    return bool(stream["cluster"].get("leader") and stream["cluster"].get("replicas"))
 
 
 def _contents(site: Site) -> tuple[tuple[int, int], ...]:

@@ -30,3 +30,12 @@ def test_a_replica_of_nats_with_a_gap_differs(monkeypatch, messages, differ):
     monkeypatch.setattr(nats, "_monitor", monitor)
     sites = Site("n1", {"n1": "", "n2": ""}, Path(), {}, {}, dial, 0.0).servers()
     assert bool(nats.Nats().differences(sites)) == differ
+
+
+@pytest.mark.parametrize(("replicas", "is_ready"), [({"replicas": [{"name": "n2"}]}, True), ({}, False)])
+def test_a_server_of_nats_that_has_refused_its_snapshot_is_not_ready(monkeypatch, replicas, is_ready):
+    """So it is not compared. With a damaged Raft snapshot, NATS 2.15.1 lists itself as the leader, without replicas."""
+    stream = {"name": nats.STREAM, "cluster": {"leader": "n1", **replicas}}
+    seen = {"meta_cluster": {"leader": "n2", "cluster_size": 2}, "account_details": [{"stream_detail": [stream]}]}
+    monkeypatch.setattr(nats, "_monitor", lambda _: seen)
+    assert nats.Nats().ready(Site("n1", {"n1": "", "n2": ""}, Path(), {}, {}, dial, 0.0)) == is_ready
