@@ -3,7 +3,7 @@
 from ..declare import external
 from ..drivers import DRIVER
 from ..watches.watcher import with_watches
-from .server import MongoDB
+from .server import ROLLBACK_LIMITS, MongoDB
 from .watch import WatchedMongoDB
 
 unwatched = external(
@@ -13,7 +13,12 @@ unwatched = external(
     note="a majority of members must be up and connected; a failover may roll back writes with w=1, and only "
     "linearizable reads are never stale, as MongoDB documents",
     workloads=("register", "set", "append", "ranges"),
-    options={"w": ("majority", "1"), "reads": ("linearizable", "majority", "local", "secondary"), **DRIVER},
+    options={
+        "w": ("majority", "1"),
+        "reads": ("linearizable", "majority", "local", "secondary"),
+        "rollback": tuple(ROLLBACK_LIMITS),
+        **DRIVER,
+    },
     isolation="snapshot-isolation",
     defaults={"rate": 100},
 )

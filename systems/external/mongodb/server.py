@@ -18,6 +18,8 @@ from .link import NAME, PORT, Document, Link, collection, link, member
 
 TIMES: Final = {"electionTimeoutMillis": 2000, "heartbeatIntervalMillis": 500, "catchUpTimeoutMillis": 1000}
 """Shorter than MongoDB's own, with which an election begins only after ten seconds."""
+ROLLBACK_LIMITS: Final = {"any": 2**31 - 1, "day": 86_400}
+"""Seconds of writes that a member rolls back. MongoDB's default is a day, and so a skip of time may abort a member."""
 
 
 class MongoDB(Database):
@@ -29,12 +31,14 @@ class MongoDB(Database):
     programs = MappingProxyType({"mongod": Program(install="install MongoDB (conda-forge: mongodb)")})
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
+        rollback_limit = ROLLBACK_LIMITS[site.options.get("rollback", "any")]
         return [
             [
                 site.binary("mongod"),
                 *("--replSet", NAME, "--dbpath", str(site.directory), "--oplogSize", "200"),
                 *("--bind_ip", site.address, "--port", str(PORT), "--nounixsocket", "--quiet"),
                 *("--wiredTigerCacheSizeGB", "0.25", "--setParameter", "diagnosticDataCollectionEnabled=false"),
+                *("--setParameter", f"rollbackTimeLimitSecs={rollback_limit}"),
             ]
         ]
 
