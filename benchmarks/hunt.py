@@ -10,6 +10,7 @@ Faults without kills and power failures, such as `--faults corruption,partition`
 
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import nullcontext
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -21,8 +22,10 @@ from msgspec.structs import replace
 
 from splitbrain import Test
 from splitbrain.bench.campaign.aimed_jobs import TURN, AimedJobs
-from splitbrain.bench.campaign.job import Job, carry_out
+from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import NOT_STARTED, Row
 from splitbrain.reports.sites import SiteCoverage
 
@@ -33,11 +36,19 @@ def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
         jobs = AimedJobs(plan.tests, Path(table))
         for number in count(step=1 if test.system.endswith(".yaml") else TURN):
             job = jobs.aimed(plan.job(number))
-            row = carry_out(replace(job, directory=str(runs / f"seed-{job.test.seed}")))
+            row = in_a_worker(replace(job, directory=str(runs / f"seed-{job.test.seed}")))
             jobs.tell(row)
             yield row
             if row.grade in (NOT_STARTED, "interrupted") or cpu_seconds() >= end:
                 return
+
+
+def in_a_worker(job: Job) -> Row:
+    """As in a campaign, a run that does not end is `timed out`. The worker's CPU time counts once it has ended."""
+    rows: list[Row] = []
+    with Pool(1, forking=nullcontext) as pool:
+        work_off([job], pool, rows.append, more=lambda: True)
+    return rows[0]
 
 
 @click.command(help=__doc__)
