@@ -91,7 +91,8 @@ def no_write(run: Measurement) -> str:
     asked, advice = counted(len(before_heal), "operation"), "give the run more --time"
     if before_heal and all(each.outcome == "fail" for each in before_heal):
         advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
-    return f"no write was acknowledged before the faults ended ({asked} until then): {advice}"
+    since = ", not counting the warm-up" if run.played.summary.warmed_at else ""
+    return f"no write was acknowledged before the faults ended ({asked} until then{since}): {advice}"
 
 
 def few_successes(run: Measurement) -> str:
