@@ -10,7 +10,9 @@ system = external(
     PySyncObj(),
     note="with a journal all servers may be killed; without one a killed server forgets what it promised",
     workloads=("register", "set"),
-    options={"journal": ("yes", "no"), "reads": ("replicated", "local")},
+    # No large values: a leader resends its backlog after each answer, until 50 ms have passed. In the simulator
+    # computing takes no time, so such a run goes on for hours.
+    options={"journal": ("yes", "no"), "reads": ("replicated", "local"), "values": ("small",)},
     tolerance=Tolerance(kill=everyone, pause=one_or_minority),
     defaults={"rate": 60},
 )
