@@ -70,7 +70,8 @@ def take_snapshot(
             runner, began = Runner(test, prepared.system, prepared.workload, prepared.plan, events), world.now
             ending = drive(runner, world, watch, progress, prepared, until=began + time)
             if not ending.can_go_on:
-                end = ending.interrupted or f"the run ends at {TimeFormat(began).at(world.now)}: give an earlier time"
+                last = TimeFormat(began).at(runner.summary.ended_at)  # The checks after that cannot be stopped.
+                end = ending.interrupted or f"the operations end at {last}: give an earlier time"
                 raise UsageError(f"--stop-at: {end}")
             stopped, processes = world.now - began, cast(TracedWorld, world).release()
             progress(Progress("writing core files", world.now, runner.operations))
