@@ -3,10 +3,7 @@
 Run this as root: it mounts an ext4 image, because the error depends on the largest offset of the file system.
 """
 
-import subprocess
-import sys
-
-from harness import ext4, killed_before, repeat
+from harness import ext4, killed_before, repeat, run_python
 
 OPEN = """from durus.connection import Connection; from durus.file_storage import FileStorage
 connection = Connection(FileStorage('data', repair=True)); root = connection.get_root()"""
@@ -15,9 +12,7 @@ LAST_WRITE = 5  # of a commit of one object: a zero, the record's length, its id
 
 def steps(folder):
     def run(code, *wrapper):
-        command = *wrapper, sys.executable, "-c", f"{OPEN}; {code}; print(root['key'])"
-        result = subprocess.run(command, cwd=disk, capture_output=True, text=True)
-        return (result.stdout or result.stderr or "killed").splitlines()[-1]
+        return run_python(disk, f"{OPEN}; {code}; print(root['key'])", *wrapper)
 
     with ext4(disk := folder / "disk"):
         print("committed:", run("root['key'] = 'old'; connection.commit()"))

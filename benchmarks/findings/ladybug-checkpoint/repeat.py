@@ -6,7 +6,7 @@ Two controls keep the rows: `--kill` does not cut the power, and `--sync` syncs 
 import subprocess
 import sys
 
-from harness import Server, ext4, killed_before, repeat, until
+from harness import ext4, killed_before, repeat, run_python
 
 OPEN = "import ladybug, os; database = ladybug.Database('db'); execute = ladybug.Connection(database).execute"
 TABLE = "execute('create node table Item (id int64 primary key, name string)')"
@@ -16,10 +16,7 @@ READ = "print(execute('match (item:Item) return item.id, item.name order by item
 
 def run(folder, *lines, wrapper=()):
     """The last line of the output. The process ends without closing the database, which would be a checkpoint."""
-    program = Server(folder, sys.executable, "-c", "\n".join([OPEN, *lines, "os._exit(0)"]))
-    program.log.write_text("killed\n")
-    until(program.start(*wrapper).has_ended)
-    return program.log.read_text().splitlines()[-1]
+    return run_python(folder, "\n".join([OPEN, *lines, "os._exit(0)"]), *wrapper)
 
 
 def steps(folder):

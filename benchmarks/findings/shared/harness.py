@@ -57,6 +57,14 @@ def kill_all():
         started[-1].kill()
 
 
+def run_python(folder, code, *wrapper):
+    """Runs the code in a new process. Returns the last line of its output, or "killed" if it has written nothing."""
+    program = Server(folder, sys.executable, "-c", code)
+    program.log.write_text("killed\n")
+    until(program.start(*wrapper).has_ended)
+    return program.log.read_text().strip().splitlines()[-1]
+
+
 def killed_before(call, path="", number=1):
     """A wrapper for `Server.start`, which kills the server when it begins this system call on this file."""
     only = ["-P", str(path)] if path else []

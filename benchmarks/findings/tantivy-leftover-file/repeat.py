@@ -1,8 +1,6 @@
 """After a kill in a commit, tantivy cannot repeat that commit. It needs the package tantivy."""
 
-import sys
-
-from harness import Server, killed_before, repeat, until
+from harness import killed_before, repeat, run_python
 
 OPEN = """
 import tantivy
@@ -17,10 +15,7 @@ DELETE = "writer.delete_documents_by_term('key', 'a')"
 
 
 def commit(folder, change, *wrapper):
-    program = Server(folder, sys.executable, "-c", f"{OPEN}\n{change}\nwriter.commit()\nprint('committed')")
-    program.log.write_text("killed\n")
-    until(program.start(*wrapper).has_ended)
-    return program.log.read_text().splitlines()[-1]
+    return run_python(folder, f"{OPEN}\n{change}\nwriter.commit()\nprint('committed')", *wrapper)
 
 
 def steps(folder):

@@ -1,9 +1,8 @@
 """After a power failure in a commit, UnQLite cannot read its file. Run this as root. It needs the package unqlite."""
 
 import ctypes
-import sys
 
-from harness import Server, ext4, killed_before, repeat, until
+from harness import ext4, killed_before, repeat, run_python
 
 OPEN = "import os, unqlite; database = unqlite.UnQLite('data.db')"
 FILL = """
@@ -21,10 +20,7 @@ WRITE_AND_WAIT = 7  # all three flags of sync_file_range
 
 
 def run(data, code, *wrapper):
-    program = Server(data, sys.executable, "-c", f"{OPEN}\n{code}")
-    program.log.write_text("\n")
-    until(program.start(*wrapper).has_ended)
-    return program.log.read_text().strip().rpartition("\n")[2]
+    return run_python(data, f"{OPEN}\n{code}", *wrapper)
 
 
 def begin_sync(path):

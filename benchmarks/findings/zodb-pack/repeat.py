@@ -6,7 +6,7 @@ With `--power`, as root, the pack ends normally, and the power fails a moment la
 import sys
 import time
 
-from harness import Server, ext4, killed_before, repeat, until
+from harness import ext4, killed_before, repeat, run_python
 
 OPEN = "import ZODB, transaction; database = ZODB.DB('Data.fs'); root = database.open().root()"
 WRITE = "for number in range(3): root['key'] = number; transaction.commit()"
@@ -14,10 +14,7 @@ JOURNAL_COMMIT = 6  # seconds after which ext4 has stored the names of files, bu
 
 
 def run(folder, code, *wrapper):
-    program = Server(folder, sys.executable, "-c", f"{OPEN}\n{code}\nprint(root)")
-    program.log.write_text("killed\n")
-    until(program.start(*wrapper).has_ended)
-    return program.log.read_text().splitlines()[-1]
+    return run_python(folder, f"{OPEN}\n{code}\nprint(root)", *wrapper)
 
 
 def is_lost(data):
