@@ -88,8 +88,7 @@ def cut_power(
     before, after = {*seen.walk()}, {*kept.tree.walk()}
     renamed = {path: "its name" * (family == "power") for path, _ in before ^ after}
     damaged = {path: losses[inode] for path, inode in after if inode in losses}
-    both = {path: f"{renamed[path]}; {damaged[path]}".strip("; ") for path in renamed.keys() & damaged.keys()}
-    return dict(sorted((damaged | renamed | both).items()))
+    return {path: "; ".join(filter(None, (renamed.get(path), damaged.get(path)))) for path in sorted(renamed | damaged)}
 
 
 def _surviving_sectors(
