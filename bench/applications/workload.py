@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
+from typing import Final
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.verdict import Validity, Verdict
@@ -16,6 +17,9 @@ from ..definition.generators import Each, Generator, Repeat, Request, Reserve
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from .templates import ANYTIME, PARALLEL, SERIAL, SINGLETON, Template, named
+
+BEFORE_IDS: Final = 700_000
+"""`$ID` counts on from here. So no count, port or status in a check's output or in the traffic is taken for one."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +48,7 @@ def workload_of(template: Template) -> Workload:
 
 def _calls(template: Template, test: Test, draw: random.Random) -> Calls:
     taken = (each.input for each in test.requests if isinstance(each.input, int))
-    numbers = count(1 + max(taken, default=0))
+    numbers = count(1 + max(taken, default=BEFORE_IDS if test.rules.has_large_ids else 0))
     repeated, singletons = named(template, PARALLEL, SERIAL), named(template, SINGLETON)
     anytime = named(template, ANYTIME)
     singleton = draw.choice(singletons) if singletons and (not repeated or draw.random() < 0.5) else ""

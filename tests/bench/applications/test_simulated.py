@@ -72,13 +72,13 @@ def test_a_test_that_never_succeeded_is_no_pass(project: Path) -> None:
 @pytest.mark.parametrize(
     ("script", "sentence"),
     [
-        ("echo VIOLATION: order $ID twice; sleep 100", "order 3 twice"),
+        ("echo VIOLATION: order $ID twice; sleep 100", "order 700003 twice"),
         ("""printf '{"antithesis_assert": {"assert_type": "always", "message": "paid", "condition": false}}' \\
             > $ANTITHESIS_OUTPUT_DIR/sdk.jsonl""", "“paid”"),
     ],
 )  # fmt: skip
 def test_a_driver_can_fail_the_run(project: Path, script: str, sentence: str) -> None:
-    result = simulated(project, IDLE | {"tests/parallel_driver_p": f"[ $ID = 3 ] || exit 0; {script}"})
+    result = simulated(project, IDLE | {"tests/parallel_driver_p": f"[ $ID = 700003 ] || exit 0; {script}"})
     assert result.grade == "invalid"
     assert sentence in result.record.sentence
 
