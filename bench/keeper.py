@@ -15,7 +15,7 @@ from splitbrain.histories.formats import jsonl
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.plan import Plan
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.server_record import ServerRecord

@@ -36,7 +36,7 @@ from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.worlds.databases.programs import versions
 from splitbrain.errors import ContractError, SplitbrainError, UsageError
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 from splitbrain.support.processor_time import processor_time
 from splitbrain.systems.database import programs_of
 

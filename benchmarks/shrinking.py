@@ -23,7 +23,6 @@ from splitbrain import Test, run
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.search import shrink
-from splitbrain.reports.cause import cause
 
 BUGS = (
     "broadcast/no-resend",
@@ -75,7 +74,7 @@ def row(name: str, test: Test) -> Row | None:
     ran = time.process_time()
     if not before.found_by:
         return None
-    after = shrink(before, cause).result
+    after = shrink(before).result
     searched = time.process_time()
     small = after or before
     return Row(

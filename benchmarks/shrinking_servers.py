@@ -27,7 +27,7 @@ from splitbrain.bench.shrinking import workers
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.bench.shrinking.smallest import HURRY
 from splitbrain.bench.worlds.processes.throttling import tree
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 from splitbrain.support.processor_time import processor_time
 
 REPEATS = 3
@@ -76,7 +76,7 @@ def row(directory: Path, seconds: float) -> str:
         return meter.spent() > share * seconds
 
     with patch.object(workers, "run", meter.trial):
-        shrunk = shrink(recorded, cause, over=partial(has_used, 1), hurry=partial(has_used, HURRY), tell=meter.tell)
+        shrunk = shrink(recorded, over=partial(has_used, 1), hurry=partial(has_used, HURRY), tell=meter.tell)
     spent, small = meter.spent(), recorded if shrunk.result is None else shrunk.result
     repeats = [run(small.test, recording=Recording(small.plan, "")) for _ in range(REPEATS)]
     equal = sum((each.record.event_log, cause(each)) == (small.record.event_log, cause(recorded)) for each in repeats)

@@ -60,7 +60,7 @@ def story(name: str, directory: Path) -> Iterator[str]:
     test = first(seeds_and_workloads(tested.name, bug, 1000), lambda result: result.found_by).test
     result, _ = keep_smallest(run(test, directory, trials=False), directory, 60, lambda _: None)
     assert result is not None, name
-    violation = violation_of(result.record, result.history, result.verdicts)
+    violation = violation_of(result)
     assert violation is not None, name
     told = result.record.story
     assert told is not None, name

@@ -2,13 +2,7 @@
 
 import re
 from collections.abc import Iterable, Sequence
-from typing import Final, Protocol
-
-from splitbrain.checkers.stats import ERRORS
-from splitbrain.checkers.verdict import Evidence, Validity, Verdict
-
-from .assertions import MAY_BE_LOST
-from .record import Finding, RunRecord
+from typing import Final
 
 LOOKED_AT: Final = 1000
 """How many characters of a sentence are looked at: it may quote a large value."""
@@ -26,55 +20,6 @@ _REASONS: Final = re.compile(r", because |, so |; ")
 _ENDING: Final = re.compile(r"(?<=ended by itself)(?: at … s)?,? with code …(?: :)?")
 """Matches the time and the exit code in the cause of a crash, whose numbers are already replaced."""
 _GAP: Final = re.compile(r"[\s…,]*…[\s…,]*")
-
-
-class Graded(Protocol):
-    """A run with its grade and its verdicts."""
-
-    @property
-    def record(self) -> RunRecord: ...
-    @property
-    def verdicts(self) -> Sequence[Verdict]: ...
-
-
-def cause(result: Graded) -> str:
-    """What kept the run from passing: a short line, equal for runs that fail alike; "" for one that is valid.
-
-    Of several things that went wrong it is the one nearest to the root: a crash, else the invariant that broke first,
-    else what clients saw, else that operations were not answered once all faults were over:
-
-        one-vote: … has voted for … in term … but goes by …
-        linearizable: stale read, of get
-
-    It does not depend on the test (seed, length, faults, a planted bug), only on what came of it. So whoever makes a
-    failing test smaller can ask whether it still fails for the same reason, and a campaign can count its causes.
-    """
-    record = result.record
-    if record.grade == "valid":
-        return ""
-    if record.grade == "unknown" and record.sentence.startswith(MAY_BE_LOST):
-        return f"unknown: {_first(record.sentence)}"
-    if record.grade not in ("invalid", "crashed"):
-        return f"{record.grade}: {alike(record.sentence.partition(ERRORS)[0])}"
-    crashes = [crash for crash in record.crashes if not crash.excuse]
-    if crashes:
-        return f"crash: {alike(crashes[0].sentence, (crashes[0].node,))}"
-    if record.findings:
-        return _of_invariant(min(record.findings, key=lambda finding: finding.time))
-    for verdict in result.verdicts:
-        if verdict.validity is Validity.INVALID:
-            return _of_clients(verdict)
-    return f"liveness: {alike(_first(record.liveness.sentence))}"
-
-
-def cause_formerly(result: Graded) -> str:
-    """The cause with the less exact name that earlier versions gave to its anomaly; "" if they gave the same."""
-    now = cause(result)
-    for verdict in result.verdicts:
-        for evidence in verdict.evidence[:1]:
-            if evidence.formerly and now == _of_clients(verdict):
-                return f"{verdict.checker}: {evidence.formerly}{_shown_by(evidence)}"
-    return ""
 
 
 def name_of(cause: str, found_by: Sequence[str]) -> str:
@@ -130,30 +75,3 @@ def alike(sentence: str, names: Iterable[str] = ()) -> str:
 
 def _without_gaps(text: str) -> str:
     return re.sub(r"(?::? …)+(?=:|$)| …", "", text)
-
-
-def _of_invariant(finding: Finding) -> str:
-    if finding.is_assertion or finding.is_check:  # Its name says it all. The details differ from run to run.
-        return finding.monitor
-    return f"{finding.monitor}: {alike(finding.sentence, (finding.node,))}"
-
-
-def _of_clients(verdict: Verdict) -> str:
-    """What a checker found: by its evidence the kind of anomaly and of the operation that shows it, else the first kind
-    of finding, or its reason. How many there are of it is chance."""
-    if not verdict.evidence:
-        findings = verdict.details.get("findings")
-        first = findings[0] if isinstance(findings, list) and findings else None
-        found = first["anomaly"] if isinstance(first, dict) and "anomaly" in first else _first(verdict.reason)
-        return f"{verdict.checker}: {alike(str(found))}"
-    evidence = verdict.evidence[0]
-    return f"{verdict.checker}: {evidence.anomaly}{_shown_by(evidence)}"
-
-
-def _first(sentence: str) -> str:
-    """The first thing that a sentence says."""
-    return sentence.partition("; ")[0]
-
-
-def _shown_by(evidence: Evidence) -> str:
-    return next((f", of {each.f}" for each in evidence.operations if each.index == evidence.culprit), "")

@@ -8,6 +8,7 @@ from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
+from .failure import failure_of
 from .record import RunRecord, Size
 from .server_record import ServerRecord
 from .violation import Violation, violation_of
@@ -23,7 +24,7 @@ class JudgedRun:
 
     @cached_property
     def violation(self) -> Violation | None:
-        return violation_of(self.record, self.history, self.verdicts)
+        return violation_of(self)
 
     @cached_property
     def culprit(self) -> Operation | None:
@@ -37,14 +38,8 @@ class JudgedRun:
         """The time of the wrong answer, the crash, the broken invariant or the first request that was not served."""
         if self.culprit is not None:
             return self.culprit.invoked if self.culprit.completed is None else self.culprit.completed
-        match self.violation and self.violation.kind:
-            case "crash":
-                return next(crash.time for crash in self.record.crashes if not crash.excuse)
-            case "invariant" | "check":
-                return self.record.findings[0].time
-            case "liveness":
-                return self.record.liveness.since
-        return None
+        failure = failure_of(self)
+        return None if failure is None or failure.kind == "answer" else failure.time
 
     @property
     def size(self) -> Size:

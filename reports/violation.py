@@ -1,20 +1,20 @@
 """The first violation of a run, as one sentence and as data."""
 
 import re
-from collections.abc import Iterator, Sequence, Sized
+from collections.abc import Sequence, Sized
 from dataclasses import replace
 from typing import Final, cast
 
 import msgspec
 
-from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
 from .clients import client_names
 from .explain import explanations
-from .record import RunRecord
-from .story.suspects import named_operations
+from .failure import Graded, failure_of
+from .record import Crash, Finding, RunRecord
 from .words import answer, clipped, counted, either, keyed_request, name, plain
 
 HANDOUT: Final = "handout"
@@ -63,36 +63,41 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
         return f"{self.kind} “{self.found_by}”" if is_phrase else f"{self.kind} {self.found_by}"
 
 
-def violation_of(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Violation | None:
-    """The violation that the story of the run explains; None unless the run is invalid or crashed."""
-    return next(_violations(record, history, verdicts), None) if record.grade in ("invalid", "crashed") else None
+def violation_of(run: Graded) -> Violation | None:
+    """The failure of the run in words; None unless the run is invalid or crashed."""
+    failure = failure_of(run)
+    if failure is None:
+        return None
+    match failure.source:
+        case Verdict() as verdict if verdict.evidence:
+            return _proven(verdict, run)
+        case Verdict() as verdict:
+            return _named(verdict, failure.evidence, run.history)
+        case Crash(node=node, sentence=sentence, traceback=frames):
+            return Violation(kind="crash", found_by="crash", sentence=sentence, node=node or None, evidence=frames)
+        case Finding(node=node, sentence=sentence):
+            return Violation(kind=failure.kind, found_by=failure.finder, sentence=sentence, node=node)
+    sentence = f"the system did not {_unkept_promise(run.record)}: {plain(run.record.liveness.sentence)}"
+    return Violation(kind="liveness", found_by="liveness", sentence=sentence)
 
 
-def _violations(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Iterator[Violation]:
-    told = {each.operation for each in record.story.sentences} if record.story else set()
-    proofs = [(verdict, evidence) for verdict in verdicts for evidence in verdict.evidence]
-    for verdict, evidence in sorted(proofs, key=lambda proof: proof[1].culprit not in told):
-        (words,) = explanations(replace(verdict, evidence=(evidence,)), history, record.started_at)
-        sentence, *lines = words.lines()
-        yield _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
-    for crash in record.crashes:
-        if not crash.excuse:
-            where, frames = crash.node or None, crash.traceback
-            yield Violation(kind="crash", found_by="crash", sentence=crash.sentence, node=where, evidence=frames)
-    for finding in record.findings:
-        kind = "check" if finding.is_check else "invariant"
-        yield Violation(kind=kind, found_by=finding.monitor, sentence=finding.sentence, node=finding.node)
-    for verdict in verdicts:
-        for evidence in named_operations([verdict], history):
-            wrong = next(each for each in evidence.operations if each.index == evidence.culprit)
-            client = client_names(history.operations, history.labels)[wrong.process]
-            asked = f"{client} was answered {_answer(wrong)} to “{clipped(keyed_request(wrong), 30)}”"
-            yield _wrong_answer(verdict, evidence, "checker", f"{asked} ({_first_finding(verdict)})")
-        if verdict.validity is Validity.INVALID:
-            yield Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason)
-    if record.liveness.promised and not record.liveness.met:
-        sentence = f"the system did not {_unkept_promise(record)}: {plain(record.liveness.sentence)}"
-        yield Violation(kind="liveness", found_by="liveness", sentence=sentence)
+def _proven(verdict: Verdict, run: Graded) -> Violation:
+    """If several keys have a wrong answer, it is the one that the story tells."""
+    told = {each.operation for each in run.record.story.sentences} if run.record.story else set()
+    evidence = min(verdict.evidence, key=lambda each: each.culprit not in told)
+    (words,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
+    sentence, *lines = words.lines()
+    return _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
+
+
+def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violation:
+    """The finding of a checker that gives no evidence, with the operations that it has `named`."""
+    if named is None:
+        return Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason)
+    wrong = next(each for each in named.operations if each.index == named.culprit)
+    client = client_names(history.operations, history.labels)[wrong.process]
+    asked = f"{client} was answered {_answer(wrong)} to “{clipped(keyed_request(wrong), 30)}”"
+    return _wrong_answer(verdict, named, "checker", f"{asked} ({_first_finding(verdict)})")
 
 
 def _unkept_promise(record: RunRecord) -> str:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.plan import Aim, Move
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 
 from ..definition.test import Test
 from ..driving.replay_command import command

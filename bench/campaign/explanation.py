@@ -57,12 +57,10 @@ class Explanation:
 
     @property
     def sentence(self) -> str:
-        """The first failure of the run. The violation that clients saw may be only a later effect of that."""
+        """The failure of the run."""
         if self.results is None or self.results.violation is None:
             return self.row.sentence
-        crash = next((each for each in self.results.record.crashes if not each.excuse), None)
-        root = crash or self.finding
-        return self.results.violation.title if root is None else root.sentence
+        return self.results.violation.title
 
     @property
     def needs(self) -> tuple[Family, ...] | None:

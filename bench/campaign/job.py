@@ -12,7 +12,8 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError
-from splitbrain.reports.cause import alike, cause, cause_formerly
+from splitbrain.reports.cause import alike
+from splitbrain.reports.failure import cause, cause_formerly
 from splitbrain.reports.sites import RunSites
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of

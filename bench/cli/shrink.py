@@ -7,7 +7,6 @@ import click
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
 from splitbrain.histories.store import load, save
-from splitbrain.reports.cause import cause
 from splitbrain.reports.explain import explain
 from splitbrain.reports.judged_run import shrinkage
 from splitbrain.reports.summary import Line
@@ -91,10 +90,10 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
         if not before.found_by:
             raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
         tell(before)
-        shrunk = shrink(before, cause, tell=tell, processes=jobs())
+        shrunk = shrink(before, tell=tell, processes=jobs())
     smallest = before if shrunk.result is None else shrunk.result
     if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
-        smallest = renumbered(smallest, cause)
+        smallest = renumbered(smallest)
     test = smallest.test
     where = place(runs_dir, CAMPAIGN, test)
     again = Recording(smallest.plan, replay_command(where), shrunk.minimal)

@@ -10,6 +10,7 @@ from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.reports.failure import inner_failures
 from splitbrain.reports.record import RunRecord
 
 from ..driving.preparation import Prepared
@@ -62,9 +63,8 @@ class Trials:
         self._wait()
         events, summary = varied(self._prepared, faults, noise, self._last + AFTER)
         if not self._wrong:
-            broken = {finding.monitor for finding in self._record.findings}
-            crashed = bool(self._record.crashes) and any(not crash.excuse for crash in summary.crashes)
-            return crashed or any(finding.monitor in broken for finding in summary.findings)
+            failure = next(inner_failures(self._record.crashes, self._record.findings), None)
+            return failure is not None and any(map(failure.is_like, inner_failures(summary.crashes, summary.findings)))
         history = History.from_events(_about(events, self._keys))
         if noise is None and self._culprit is not None and not _answers_again(history, self._culprit):
             return False

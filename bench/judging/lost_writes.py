@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final
 
 import msgspec
 
@@ -10,6 +9,7 @@ from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.selection import on_keys
 from splitbrain.nemesis.family import KILLS, STORAGE
+from splitbrain.reports.failure import LOST, STALE, UNDECIDED
 from splitbrain.reports.faults import active, spans
 from splitbrain.reports.implied_values import refused, shown
 from splitbrain.reports.story.event_sentences import written
@@ -17,10 +17,6 @@ from splitbrain.reports.story.values import mentions
 from splitbrain.systems.database import READS
 
 from .stages import Verdicts
-
-LOST: Final = "lost write"
-STALE: Final = "stale read"
-UNDECIDED: Final = "stale read or lost write"
 
 
 def without_later_reads(judged: Verdicts) -> Verdicts:

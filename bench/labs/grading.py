@@ -90,7 +90,7 @@ def failure(result: RunResult) -> str:
     record = result.record
     if record.grade == "interrupted" or result.interrupted:
         raise KeyboardInterrupt
-    if violation := violation_of(record, result.history, result.verdicts):
+    if violation := violation_of(result):
         return violation.sentence
     return f"the answers could not be judged: {record.sentence}" if record.grade == "unknown" else ""
 

@@ -3,16 +3,16 @@
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain, islice
+from itertools import islice
 
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
+from splitbrain.reports.failure import LOST, STALE, failure_of
 from splitbrain.reports.named_values import atoms, named_by
-from splitbrain.reports.story.suspects import named_operations
+from splitbrain.reports.record import Finding
 from splitbrain.systems.database import READS
 
 from ..definition.test import Test
-from ..judging.lost_writes import LOST, STALE
 from ..run import RunResult
 
 
@@ -96,28 +96,24 @@ def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation
 
 
 def _failure(result: RunResult, spans: Mapping[int, tuple[int, int]]) -> tuple[Sequence[Operation], int]:
-    """The operations and the end of the failure that `cause` names."""
-    record = result.record
-    if crashes := [each.time for each in record.crashes if not each.excuse]:
-        return (), crashes[0]
-    if record.findings:
-        first = min(record.findings, key=lambda each: each.time)
-        named = next(iter(named_by(first.sentence, result.history.operations).values()), ()) if first.is_check else ()
-        if not named:
-            return (), first.time
-        # A check looks only after the heal. The work of an operation is most likely lost in the next fault.
-        last = _end_of(named)
-        return named, min((stop for start, stop in spans.values() if start >= last), default=last)
-    if (proof := _proof(result)) is None:
-        return (), record.ended_at
-    shown = (*proof.operations, *_witnesses(proof, result.history.operations))
-    return shown, _end_of(shown)
+    """The operations and the end of the run's failure."""
+    failure, operations = failure_of(result), result.history.operations
+    if failure is None or failure.kind == "liveness":
+        return (), result.record.ended_at
+    if proof := _proof(result):
+        shown = (*proof.operations, *_witnesses(proof, operations))
+        return shown, _end_of(shown)
+    if isinstance(failure.source, Finding) and failure.kind == "check":
+        for named in named_by(failure.source.sentence, operations).values():
+            # A check looks only after the heal. The work of an operation is most likely lost in the next fault.
+            last = _end_of(named)
+            return named, min((stop for start, stop in spans.values() if start >= last), default=last)
+    return (), failure.time
 
 
 def _proof(result: RunResult) -> Evidence | None:
-    proofs = (evidence for verdict in result.verdicts for evidence in verdict.evidence)
-    first = next(chain(proofs, named_operations(result.verdicts, result.history)), None)
-    return first if first is not None and first.operations else None
+    failure = failure_of(result)
+    return failure.evidence if failure and failure.operations else None
 
 
 def _witnesses(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Operation]:

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import StreamedChecker
 from splitbrain.nemesis.fault import Fault, Trigger
-from splitbrain.reports.cause import cause, finder_of
+from splitbrain.reports.failure import failure_of
 from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test
@@ -80,7 +80,8 @@ def requests_before_fault(clues: Clues, test: Test) -> Iterator[Test]:
 
 def stopped_at_violation(clues: Clues, test: Test) -> Test:
     """The test, ending at its first violation if that is enough to name the failure. `test` repeats the run."""
-    finder = finder_of(cause(clues.run), clues.run.found_by)
+    failure = failure_of(clues.run)
+    finder = failure and failure.finder
     follows = any(isinstance(each, StreamedChecker) and each.name == finder for each in resolve(test)[1].checkers)
     return replace(test, stop_on_violation=True) if follows and is_named_at_once(clues) else test
 

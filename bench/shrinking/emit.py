@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.plan import Aim, Outline, Plan
 from splitbrain.reports.explain import explain
+from splitbrain.reports.failure import failure_of
 from splitbrain.reports.words import printable
 from splitbrain.support.units import SHORTEST, UNITS
 from splitbrain.systems.running.names import is_compose_file
@@ -66,11 +67,10 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
 
 def subject(result: RunResult) -> str:
     """The kind of the failure, as a part of a name: `stale_read`."""
-    record = result.record
-    monitors = [finding.monitor for finding in record.findings]
-    anomalies = [evidence.anomaly for verdict in result.verdicts for evidence in verdict.evidence]
-    found = ["crash"] if record.grade == "crashed" else [*monitors, *anomalies, *result.found_by]
-    return re.sub(r"\W+", "_", found[0]).strip("_").lower()
+    failure = failure_of(result)
+    assert failure is not None
+    has_evidence = any(verdict.evidence for verdict in result.verdicts)
+    return re.sub(r"\W+", "_", failure.anomaly if has_evidence else failure.finder).strip("_").lower()
 
 
 def _imports(tests: Sequence[Test]) -> list[str]:

@@ -1,6 +1,5 @@
 """Looks for the smallest test that fails as a run did."""
 
-import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from copy import copy
@@ -10,6 +9,8 @@ from itertools import chain, tee
 from typing import Final
 
 from msgspec.structs import replace
+
+from splitbrain.reports.failure import fails_alike
 
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
@@ -51,7 +52,6 @@ from .steps import (
 )
 from .workers import Workers
 
-Cause = Callable[[RunResult], object]
 Cut = Callable[[Clues], Proposals]
 
 ROUNDS: Final[Sequence[tuple[Sequence[Step], int]]] = (
@@ -84,7 +84,7 @@ class Shrunk:
     """What came of the smallest test found, None if there is none, and how many runs that took.
 
     `interrupted`: the user did not wait for the end (Ctrl-C). `minimal`: the test was tried without each of its faults,
-    and then did not fail for the same cause.
+    and then did not fail in the same way.
     """
 
     result: RunResult | None
@@ -98,8 +98,7 @@ class Search:
 
     def __init__(
         self,
-        cause: Cause,
-        wanted: object,
+        failed: RunResult,
         events: int,
         over: Callable[[], bool],
         tell: Callable[[RunResult], None],
@@ -108,8 +107,7 @@ class Search:
         self.runs = 0
         self.interrupted = False
         self.result: RunResult | None = None
-        self._cause = cause
-        self._wanted = wanted
+        self._failed = failed
         self.left = events
         self.out_of_time = over
         self._tell = tell
@@ -164,7 +162,7 @@ class Search:
                 proposal = None
 
     def fails(self, test: Test, noise: int, later: Callable[[], Iterable[Test]] = tuple) -> bool:
-        """Whether the test fails for the same cause, with the seed of the last one that did or one of the others.
+        """Whether the test fails in the same way, with the seed of the last one that did or one of the others.
 
         `later` gives the tests that will be tried if it does not.
         """
@@ -196,7 +194,7 @@ class Search:
             return False
         self.left -= result.events + TRY
         self.interrupted = result.interrupted or result.record.grade == "interrupted"
-        if self.interrupted or self._cause(result) != self._wanted:
+        if self.interrupted or not fails_alike(self._failed, result):
             return False
         self.result = result
         self._tell(result)
@@ -205,14 +203,13 @@ class Search:
 
 def shrink(
     result: RunResult,
-    cause: Cause,
     *,
     over: Callable[[], bool] = lambda: False,
     hurry: Callable[[], bool] = lambda: False,
     tell: Callable[[RunResult], None] = lambda _: None,
     processes: int = 1,
 ) -> Shrunk:
-    """Look for the smallest test that fails for the same cause as the run.
+    """Look for the smallest test that fails in the same way as the run.
 
     The same run gives the same test, unless `over` ends the search before its time. `tell` is given each result that is
     smaller than those before. Once `hurry` is true, the search only removes faults that are not needed. Trials that
@@ -227,8 +224,7 @@ def shrink(
         return Shrunk(None, 0, False)  # The session is wrong, and its traceback says where.
     cost, is_costly = result.events + TRY, kind_of_test(result.test).costly
     with closing(Workers(processes if is_costly else 1)) as workers:
-        same = partial(_with_output, cause, _words_of_checks(result))
-        search = Search(same, same(result), EVENTS * cost, lambda: over() or hurry(), tell, workers)
+        search = Search(result, EVENTS * cost, lambda: over() or hurry(), tell, workers)
         try:
             if is_costly:
                 _in_few_trials(search, result)
@@ -247,29 +243,15 @@ def shrink(
     return Shrunk(search.result, search.runs, search.interrupted, minimal=test is not None and not search.over)
 
 
-def renumbered(result: RunResult, cause: Cause) -> RunResult:
-    """The run with its faults numbered by their positions, if it then fails for the same cause; else the run itself.
+def renumbered(result: RunResult) -> RunResult:
+    """The run with its faults numbered by their positions, if it then fails in the same way; else the run itself.
 
     The number of a fault is part of its random draws, so other seeds are tried too, where trials are cheap.
     """
-    search = Search(cause, cause(result), POLISH * (result.events + TRY), lambda: False, lambda _: None, Workers())
+    search = Search(result, POLISH * (result.events + TRY), lambda: False, lambda _: None, Workers())
     with suppress(KeyboardInterrupt):  # Ctrl-C must not lose the run.
         search.first(numbered_faults(result.test), 0 if kind_of_test(result.test).costly else ROUNDS[-1][1])
     return result if search.result is None else search.result
-
-
-def _with_output(cause: Cause, words: set[str], result: RunResult) -> object:
-    """The cause, and whether most words of a failed check are among those of the recorded run.
-
-    A check may also fail because too little is left of the test, as when it finds no order at all.
-    """
-    own = _words_of_checks(result)
-    return cause(result), 2 * len(own & words) >= len(own)
-
-
-def _words_of_checks(result: RunResult) -> set[str]:
-    outputs = " ".join(each.sentence for each in result.record.findings if each.is_check)
-    return set(re.findall(r"\b[^\W\d]+\b", outputs))
 
 
 def _in_rounds(search: Search, result: RunResult, rounds: Sequence[tuple[Sequence[Step], int]]) -> None:

@@ -8,7 +8,6 @@ from pathlib import Path
 from time import monotonic
 from typing import Final
 
-from splitbrain.reports.cause import cause
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.page import render
 from splitbrain.support import output_file
@@ -63,7 +62,6 @@ def keep_smallest(
 
     shrunk = shrink(
         result,
-        cause,
         over=lambda: has_used(1),
         hurry=lambda: has_used(HURRY),
         tell=tell,

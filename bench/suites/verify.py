@@ -12,7 +12,6 @@ from typing import Final, Unpack
 from unittest import SkipTest
 
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
-from splitbrain.reports.cause import cause
 from splitbrain.reports.digest import counterexample
 from splitbrain.reports.run_text import run_lines
 from splitbrain.reports.violation import violation_of
@@ -150,7 +149,7 @@ def _shown(result: RunResult) -> Iterator[str]:
     """The failure in at most ROWS lines. The report has what is left out."""
     record = result.record
     lines = list(run_lines(record, result.verdicts, result.history))
-    violation = violation_of(record, result.history, result.verdicts) if len(lines) > ROWS else None
+    violation = violation_of(result) if len(lines) > ROWS else None
     if violation is not None:
         lines[1:] = (printable(line.text) for line in counterexample(record, violation, ROWS - 1, lambda _: 1))
     yield from lines
@@ -161,7 +160,7 @@ def _smaller(result: RunResult) -> RunResult:
     if result.test.requests or is_too_costly(result.test, len(result.history), SECONDS):
         return result
     end = time.monotonic() + SECONDS
-    shrunk = shrink(result, cause, over=lambda: time.monotonic() > end)
+    shrunk = shrink(result, over=lambda: time.monotonic() > end)
     if shrunk.interrupted:
         raise KeyboardInterrupt
     return result if shrunk.result is None else shrunk.result

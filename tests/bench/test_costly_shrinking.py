@@ -25,7 +25,7 @@ from splitbrain.bench.shrinking.search import Search, renumbered, shrink
 from splitbrain.bench.shrinking.smallest import is_too_costly
 from splitbrain.bench.worlds.choice import kind_of_test
 from splitbrain.bench.worlds.processes.throttling import tree
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 from splitbrain.support.units import SECOND
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only the tracer has costly runs")
@@ -43,13 +43,13 @@ def stale() -> RunResult:
 
 @pytest.mark.slow
 def test_any_number_of_processes_finds_the_same_small_test(stale: RunResult, monkeypatch: pytest.MonkeyPatch) -> None:
-    alone = shrink(stale, cause)
+    alone = shrink(stale)
     assert alone.result is not None
     assert (cause(alone.result), alone.minimal) == (cause(stale), True)
     assert len(alone.result.history) <= 10
     here: list[Test] = []
     monkeypatch.setattr(workers, "run", lambda test, budget: here.append(test) or run(test, budget=budget))
-    together = shrink(stale, cause, processes=3)
+    together = shrink(stale, processes=3)
     assert together.result is not None
     assert (together.result.test, together.runs) == (alone.result.test, alone.runs)
     assert not here
@@ -63,7 +63,7 @@ def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale: RunRe
         raise KeyboardInterrupt
 
     before = tree(os.getpid())
-    shrunk = shrink(stale, cause, tell=tell, processes=2)
+    shrunk = shrink(stale, tell=tell, processes=2)
     assert (shrunk.result, shrunk.interrupted, shrunk.minimal) == (told[0], True, False)
     assert {*tree(os.getpid())} <= {*before}
 
@@ -75,7 +75,7 @@ def test_ctrl_c_keeps_the_run_while_its_faults_are_renumbered(
         raise KeyboardInterrupt
 
     monkeypatch.setattr(Search, "first", interrupted)
-    assert renumbered(stale, cause) is stale
+    assert renumbered(stale) is stale
 
 
 def test_trials_run_side_by_side(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -114,13 +114,14 @@ def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> N
 def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
     stale: RunResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def is_lucky(result: RunResult) -> bool:
-        return result is stale or result.test.seed == 3 * search.OTHER_SEEDS
+    def is_lucky(_: RunResult, result: RunResult) -> bool:
+        return result.test.seed == 3 * search.OTHER_SEEDS
 
     whole, told = next(chosen(stale)), list[RunResult]()
     excerpt = msgspec.structs.replace(whole, requests=whole.requests[:10])
     monkeypatch.setattr(search, "late_excerpt", lambda clues, test: [excerpt])
-    shrink(stale, is_lucky, tell=told.append, over=lambda: len(told) > 0)
+    monkeypatch.setattr(search, "fails_alike", is_lucky)
+    shrink(stale, tell=told.append, over=lambda: len(told) > 0)
     assert [each.test.requests for each in told] == [excerpt.requests]
 
 
@@ -161,7 +162,7 @@ def test_a_fault_after_the_failure_is_left_out_at_once(stale: RunResult) -> None
 
 def test_trials_end_at_the_violation_but_the_smallest_run_is_complete(stale: RunResult) -> None:
     told: list[RunResult] = []
-    smallest = shrink(stale, cause, tell=told.append, hurry=lambda: len(told) > 0).result
+    smallest = shrink(stale, tell=told.append, hurry=lambda: len(told) > 0).result
     assert "stopped at the first violation" in told[0].record.sentence
     assert smallest is not None
     assert (smallest.test.stop_on_violation, cause(smallest)) == (False, cause(stale))

@@ -18,8 +18,8 @@ from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
-from splitbrain.reports.cause import cause, cause_formerly
 from splitbrain.reports.explain import explain
+from splitbrain.reports.failure import cause, cause_formerly
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.story.sketch import sketch
 

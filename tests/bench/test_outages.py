@@ -137,7 +137,7 @@ def test_a_run_with_an_outage_replays(tmp_path):
 @pytest.mark.slow
 def test_an_outage_shrinks_to_a_plain_fault():
     result = run(stored("slow takeover"))
-    small = shrink(result, lambda each: each.found_by).result.test
+    small = shrink(result).result.test
     [fault] = small.schedule
     assert not fault.outage
     assert fault.lasts > 100 * SECOND

@@ -14,8 +14,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.data_types.sets import set_full
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
-from splitbrain.reports.cause import cause
-from splitbrain.reports.judged_run import shrinkage
+from splitbrain.reports.judged_run import JudgedRun, shrinkage
 from splitbrain.reports.record import Size
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.story.resent_requests import resend
@@ -25,7 +24,6 @@ from splitbrain.reports.story.steps import ABSENT, Change, Step
 from splitbrain.reports.story.trace import Trace
 from splitbrain.reports.story.values import tells_of
 from splitbrain.reports.summary import event_lines
-from splitbrain.reports.violation import violation_of
 from splitbrain.systems.primary_backup.client import Client
 
 SOURCE = Path(explained_services.__file__).read_text().splitlines()
@@ -71,7 +69,7 @@ def test_a_typo_in_a_session_gets_its_traceback_and_is_not_shrunk(tmp_path: Path
     assert crash.traceback[-2].startswith(f"{line('the typo')} in request: return [op.key, op.value]")
     assert crash.traceback[-1].startswith('where op.key = "')
     assert crash.traceback[-2] in result.explain()
-    assert shrink(result, cause).runs == 0
+    assert shrink(result).runs == 0
 
 
 def test_the_events_before_a_crash_are_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -171,6 +169,6 @@ def test_lost_elements_are_counted_and_their_first_failover_is_told() -> None:
     assert story is not None
     assert "n2 reports that it is leader, after n1" in [each.text for each in story.sentences]
     record = run(Test("ping_pong", bug="previous-ping", seed=0, operations=5)).record
-    violation = violation_of(record, history, [verdict])
+    violation = JudgedRun(record, history, [verdict]).violation
     assert violation is not None
     assert violation.sentence.endswith("a list of 20 elements to “read” (lost: the value 20 and 29 other values)")

@@ -28,7 +28,7 @@ from splitbrain.bench.shrinking.steps import (
     simpler_values,
     timed_faults,
 )
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 from splitbrain.support.units import MILLISECOND
 
 BUGS = ("sequential", "lost broadcast", "reused offset")
@@ -42,7 +42,7 @@ def smallest() -> dict[str, RunResult]:
     found = {}
     for name in BUGS:
         result = run(stored(name))
-        shrunk = shrink(result, cause)
+        shrunk = shrink(result)
         assert shrunk.result is not None
         assert cause(shrunk.result) == cause(result)
         found[name] = shrunk.result
@@ -118,7 +118,7 @@ def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_sm
     loss = Fault(unit=98, family="messages.loss", rate=0.01, at=0, lasts="1s", until=Trigger(moment="stop", follows=99))
     test = stored("sequential")
     result = run(replace(test, plan=replace(test.plan, faults=(*test.plan.faults, loss))))
-    shrunk = shrink(result, cause)
+    shrunk = shrink(result)
     assert shrunk.result is not None
     assert len(shrunk.result.history) <= 3
 
@@ -179,7 +179,7 @@ def test_texts_have_fewer_words() -> None:
 def test_a_crash_becomes_a_test_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(str(Path(__file__).parent))
     result = first(seeds("faulty_systems:sometimes"), lambda result: result.grade == "crashed")
-    small = shrink(result, cause).result
+    small = shrink(result).result
     assert small is not None
     assert len(small.history) < len(result.history)
     text = emitted(small)

@@ -9,6 +9,7 @@ from splitbrain.checkers.data_types.queues import total_queue
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Effect, Place
+from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.page import render
 from splitbrain.reports.picture import picture_of
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
@@ -17,7 +18,6 @@ from splitbrain.reports.story.sketch import sketch, sketch_of_unserved
 from splitbrain.reports.story.stops import at_power_failures, with_steps_at_place
 from splitbrain.reports.story.story import UNTRIED
 from splitbrain.reports.story.transfer import Transfer
-from splitbrain.reports.violation import violation_of
 
 
 @pytest.mark.parametrize("family", ["kill", "power"])
@@ -155,7 +155,7 @@ def test_each_server_has_a_lane_and_the_wrong_answer_stands_at_its_server() -> N
     history = build(STALE, nemesis=during("pause", 1000, 3000, "n2"))
     verdicts = [judge(history, "stale read", [0, 1, 2])]
     story = sketch(history, verdicts, WAKING)
-    picture = picture_of(story, violation_of(record(), history, verdicts), servers=WAKING.names)
+    picture = picture_of(story, JudgedRun(record(), history, verdicts).violation, servers=WAKING.names)
     assert picture is not None
     assert [lane.name for lane in picture.lanes[3:]] == ["n1", "n2", "n3"]
     assert [(row.mark.label, row.label_at) for row in picture.rows if row.wrong] == [("1", 75.0)]

@@ -11,7 +11,7 @@ from traced import needs_tracer
 from splitbrain import Fault, Request, run
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.search import shrink
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -41,7 +41,7 @@ def test_a_job_that_waited_behind_others_is_lost_without_them(project: Path) -> 
     kill = Fault(family="kill", on="worker1", at="8s", lasts="1s")
     failed = run("compose.yaml", world="simulated", seed=1, time="10s", clients=1, requests=requests, schedule=[kill])
     assert int(failed.record.findings[0].sentence) > 5
-    small = shrink(failed, cause).result
+    small = shrink(failed).result
     assert small is not None
     assert (len(small.history), small.record.faults_begun, cause(small)) == (1, 1, cause(failed))
 

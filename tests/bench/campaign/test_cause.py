@@ -5,7 +5,8 @@ from seed_search import failing, first, seeds
 from stored_plans import stored
 
 from splitbrain.bench.run import run
-from splitbrain.reports.cause import alike, cause, name_of, title
+from splitbrain.reports.cause import alike, name_of, title
+from splitbrain.reports.failure import cause
 
 
 def causes(system: str, bug: str, **options: object) -> list[str]:

@@ -15,7 +15,7 @@ from splitbrain import Check, ContractError, Database, Fault, Group, Request, Ru
 from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.cli.recorded_runs import recorded_here
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 
 SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s"}
 

@@ -21,7 +21,7 @@ from splitbrain.bench.directories.directory import read_record, read_servers
 from splitbrain.bench.worlds.assertions.files import VARIABLE
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import ContractError
-from splitbrain.reports.cause import cause
+from splitbrain.reports.failure import cause
 from splitbrain.support.units import MILLISECOND
 
 SERVERS = Path(__file__).resolve().parents[2] / "helpers" / "asserting"

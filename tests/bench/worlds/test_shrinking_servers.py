@@ -11,7 +11,6 @@ from splitbrain import Fault, RunResult, run
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.bench.shrinking.search import shrink
-from splitbrain.reports.cause import cause
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]
@@ -64,7 +63,7 @@ def test_a_failure_shrinks_to_a_test_that_passes_with_the_correct_server(capsys:
 @pytest.mark.parametrize(("variant", "found_by"), [("stalling", "liveness"), ("brittle", "crash")])
 def test_a_stall_and_a_crash_shrink_to_the_fault_that_they_need(variant: str, found_by: str) -> None:
     recorded = run(f"variants:{variant}", schedule=FAULTS, world="simulated", seed=1, time="2s", rate=1, clients=1)
-    smallest = shrink(recorded, cause).result
+    smallest = shrink(recorded).result
     assert smallest is not None
     assert smallest.found_by == recorded.found_by == (found_by,)
     assert [each.family for each in smallest.test.schedule] == ["kill"]
