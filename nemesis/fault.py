@@ -202,7 +202,7 @@ def _convert(part: Fault | Trigger, names: tuple[str, ...]) -> None:
 
 
 class Place(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """The point of a server's work at which a fault began (sites.py)."""
+    """The point of a server's work at which a fault began (aiming/site_kinds.py)."""
 
     server: str
     site: str

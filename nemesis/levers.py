@@ -113,6 +113,9 @@ class Simulator(Protocol):
     def lose_all(self, name: str) -> None:
         """Let the server's next power failure keep none of its unsynced data."""
 
+    def ask_at(self, kind: str) -> None:
+        """Tell the injector of the points of this kind from now on. Not to be called while a server runs."""
+
 
 class Admin(Protocol):
     """The client that carries out administrative operations."""

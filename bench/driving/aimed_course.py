@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from itertools import count
 from typing import Any, Final
 
-from splitbrain.nemesis.aimer import AT_ONCE, DOWN, Aimer
+from splitbrain.nemesis.aiming.aimer import AT_ONCE, DOWN, Aimer
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.nemesis.plan import Aim, Move
@@ -29,7 +29,7 @@ from .plan_clock import NEVER
 ROUNDS: Final = 3
 """How often a run repeats its moves at most."""
 FEW: Final = 4
-"""After a round with fewer aimed faults, the run also tries the sites of the next level (nemesis/aimer.py)."""
+"""After a round with fewer aimed faults, the run also tries the sites of the next level (nemesis/aiming/aimer.py)."""
 PATIENCE: Final = 20 * SECOND
 """The least time that the system gets to elect a leader, or to serve again."""
 STALL: Final = 5 * SECOND

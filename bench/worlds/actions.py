@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
-from splitbrain.nemesis.aimer import Aimer
+from splitbrain.nemesis.aiming.aimer import Aimer
 from splitbrain.nemesis.fault import Fault, Unit
 
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Generic, Protocol, TypeVar
 
 from splitbrain.histories.event import Invocation
-from splitbrain.nemesis.aimer import Aimer
+from splitbrain.nemesis.aiming.aimer import Aimer
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection import Injector
 from splitbrain.nemesis.injector import LeverInjector

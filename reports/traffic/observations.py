@@ -13,7 +13,7 @@ _VERBS: Final = {"create": "creates", "extend": "extends", "truncate": "truncate
 class FileCall(NamedTuple):
     """A call that changes or syncs a file, at the time when it begins (nanoseconds).
 
-    `call` and the paths are those of a `Step` (nemesis/sites.py). A write puts `size` bytes at `start`, and `data` has
+    `call` and the paths are those of a `Step` (file_sites.py). A write puts `size` bytes at `start`, and `data` has
     the first of them. Of a truncation, `start` is the new size. It is -1 where it is not known. `is_stopped` says that
     a fault began just before the call, so that the call may never have been made.
 

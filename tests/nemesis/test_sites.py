@@ -2,7 +2,7 @@
 
 import pytest
 
-from splitbrain.nemesis.sites import Sites, Step, is_at_sync, rank, without_numbers
+from splitbrain.nemesis.aiming.file_sites import Sites, Step, is_at_sync, rank, without_numbers
 from splitbrain.support.units import MILLISECOND, SECOND
 
 

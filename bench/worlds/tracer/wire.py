@@ -68,6 +68,7 @@ class Wire(Link):
         """Whether the receiving machine has power."""
         self._paces = False
         """Whether a release is planned, for the next bytes at the pace that follows a hold."""
+        self._listener: Callable[[int], None] | None = None
 
     @property
     def is_blocked(self) -> bool:
@@ -77,6 +78,11 @@ class Wire(Link):
     def kept(self) -> Sequence[Packet]:
         """The packets that a fault keeps back."""
         return self._kept
+
+    def listen(self, listener: Callable[[int], None] | None) -> None:
+        """Tell the listener when each packet with data that arrives was sent. That does not change the run."""
+        self._listener = listener
+        self._tell_loop()
 
     def set_power(self, has_power: bool) -> None:
         """Packets for a machine without power wait as in a cut, because their sender would repeat them."""
@@ -151,6 +157,8 @@ class Wire(Link):
             if not self.stops() and self._has_power:
                 self._loop.note(self.number, datagram)
                 deliver()
+                if self._listener is not None:
+                    self._listener(sent)
 
         if (due := self.due(len(datagram), sent, is_datagram=True)) is not None:
             self._timers.call(max(due + self._loop.latency(self.number), sent) - self._timers.now, arrive)
@@ -161,7 +169,8 @@ class Wire(Link):
         return self.is_blocked or bool(self._kept) or not self.valve.idle(self._timers.now)
 
     def _tell_loop(self) -> None:
-        self._loop.set_faults(self.number, self.is_blocked, bool(self._rules), self._holds)
+        sees_arrivals = self._holds or self._listener is not None
+        self._loop.set_faults(self.number, self.is_blocked, bool(self._rules), sees_arrivals)
 
     def _lose(self, packet: Packet) -> None:
         if self._tap is not None:
@@ -204,3 +213,5 @@ class Wire(Link):
 
     def _deliver(self, packet: Packet) -> None:
         self._loop.deliver(self.number, packet.receiver, packet.flag, packet.data, packet.sent)
+        if packet.data and self._listener is not None:
+            self._listener(packet.sent)

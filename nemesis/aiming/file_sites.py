@@ -1,4 +1,4 @@
-"""Names the points at which a traced server is about to change or sync a file. The name of a point is its *site*.
+"""Names the points at which a traced server is about to change or sync a file.
 
 A site must be the same whenever a server is at the same place in its code, in any language and on any thread. So it
 consists of calls, and of paths without their numbers:
@@ -17,7 +17,7 @@ All steps are rare, except syncs and the writes to a file that is written all th
 import re
 from collections import deque
 from functools import lru_cache
-from typing import Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple, cast
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -77,6 +77,14 @@ class Step(NamedTuple):
         return f"{_PAST[self.call]} {' to '.join(names)}"
 
 
+class Extent(NamedTuple):
+    """The place of a write in its file, and its first bytes. Of a truncation, `start` is the new size, or -1."""
+
+    start: int
+    size: int
+    data: bytes
+
+
 class Point(NamedTuple):
     """A server is about to take `step`. `earlier` is the step that the site names before it, if there is one."""
 
@@ -96,6 +104,14 @@ class Point(NamedTuple):
     def operation(self) -> str:
         """The call and its files, as in `remove snap/#.db`."""
         return f"{self.step.call} {self.step.files}"
+
+
+def step_of(details: bytes) -> tuple[Step, Extent]:
+    """The step of a disk before which the tracer asks whether to stop (points.hpp)."""
+    *words, data = details.split(b"\0", 6)
+    call, flag, path, new_path, start, count = (word.decode(errors="replace") for word in words)
+    step = Step(cast(Call, call), path, new_path, call == "write" and bool(flag), call == "sync" and bool(flag))
+    return step, Extent(int(start), int(count), data)
 
 
 def is_at_sync(site: str) -> bool:
@@ -150,6 +166,10 @@ class Sites:
         """The last step, and its time."""
         self._part = 1
         """The number of the last write in its record."""
+
+    def point_of(self, details: bytes, time: int) -> Point:
+        step, _ = step_of(details)
+        return self.point(step, time)
 
     def point(self, step: Step, time: int) -> Point:
         """The point before the server's next step. The time is that of its own clock (nanoseconds)."""

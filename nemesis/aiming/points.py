@@ -1,11 +1,11 @@
-"""Counts the moments of the disks of traced servers, and finds the faults that wait for a point (sites.py)."""
+"""Counts the moments of the disks of traced servers, and finds the faults that wait for a point (site_kinds.py)."""
 
 from collections import Counter
 
+from ..armed import Armed
+from ..fault import Moment, Trigger
 from .aimer import Aimer
-from .armed import Armed
-from .fault import Moment, Trigger
-from .sites import Point
+from .site_kinds import FILE, Point, kind_of
 
 
 class Points:
@@ -44,7 +44,7 @@ class Points:
     def reach(self, node: str, point: Point, waiting: list[Armed], now: int) -> Armed | None:
         """A server has come to a point. `waiting` are the triggers that match it. Returns the one that fires."""
         self.count(node, "point", point.site)
-        if self._is_counting:
+        if self._is_counting and kind_of(point.site) == FILE:
             self._operations.add(point.operation)
         for one in waiting:
             one.seen += 1

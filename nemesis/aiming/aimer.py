@@ -1,4 +1,4 @@
-"""Chooses the points of a run at which a server is killed or loses its power (sites.py)."""
+"""Chooses the points of a run at which a server is killed or loses its power (site_kinds.py)."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
@@ -9,12 +9,12 @@ from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
-from .family import Family
-from .fault import Fault, Trigger
-from .levers import Seen
-from .plan import Aim
-from .selection import limit
-from .sites import is_at_sync, rank, rare_step
+from ..family import Family
+from ..fault import Fault, Trigger
+from ..levers import Seen
+from ..plan import Aim
+from ..selection import limit
+from .site_kinds import family_at, rank, repeated_step
 
 DOWN: Final = 100 * MILLISECOND
 """How long a server stays down. It usually repeats its operation after the restart, and gets one step further."""
@@ -39,6 +39,7 @@ class Aimer:
         """Set while clients wait in vain. Faults at further servers would then only hide the cause."""
         self.interrupted = ""
         """The rare step before which the last server was stopped, until that server comes to the step again."""
+        self.kinds = aim.kinds
         self._aim = aim
         self._model = model
         self._groups: Mapping[str, str] = {}
@@ -65,18 +66,18 @@ class Aimer:
     def choose(self, server: str, site: str, now: int) -> Fault | None:
         """The server has come to a site. Returns the fault that is to begin there, if any."""
         self._visits[server, site].append(now)
-        if (server, rare_step(site)) == (self.last_server, self.interrupted):
+        if (server, repeated_step(site)) == (self.last_server, self.interrupted):
             self.interrupted = ""
         family = self._family_at(server, site)
         if family is None or not self._may_stop(server, now) or not self._wants(server, site):
             return None
         self._tried[site] += 1
-        self._chosen_at, self.interrupted = now, rare_step(site)
+        self._chosen_at, self.interrupted = now, repeated_step(site)
         self.faults.append(self._fault(family, server, site))
         return self.faults[-1]
 
     def _family_at(self, server: str, site: str) -> Family | None:
-        family = self._aim.at_syncs if is_at_sync(site) else self._aim.at_changes
+        family = family_at(site, self._aim)
         return family if family and self._limit(family, server) else None
 
     def _limit(self, family: Family, server: str) -> int:
@@ -103,7 +104,7 @@ class Aimer:
 
     def _fault(self, family: Family, server: str, site: str) -> Fault:
         at = _trigger(server, site, self._visits[server, site])
-        if family == "kill":
+        if family != "power":
             return Fault(unit=next(self._units), family=family, on="trigger", at=at, lasts=DOWN)
         # If all servers lose the same write, none can repair the others.
         sizes = Counter(self._groups.values())
