@@ -8,6 +8,7 @@ from typing import Final
 
 from msgspec.structs import asdict
 
+from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.event import Event
@@ -40,7 +41,13 @@ def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict])
 
 
 def write_finished(
-    wanted: Path, recorded: Recorded, plan: Plan, record: RunRecord, history: History, verdicts: Sequence[Verdict]
+    wanted: Path,
+    recorded: Recorded,
+    plan: Plan,
+    record: RunRecord,
+    history: History,
+    verdicts: Sequence[Verdict],
+    checkers: Sequence[Checker],
 ) -> Path:
     """Write the history, the results and the report of a run that is over. Returns its directory."""
     from splitbrain.reports.page import render  # Most runs do without Jinja.
@@ -49,7 +56,7 @@ def write_finished(
     place.journal.close()
     place.write_bytes(HISTORY, [jsonl.write(history)])
     place.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
-    place.write(REPORT, render(record, history, verdicts, run_id=_to_shrink(recorded)))
+    place.write(REPORT, render(record, history, verdicts, run_id=_to_shrink(recorded), checkers=checkers))
     return place.path
 
 
@@ -146,7 +153,14 @@ class Keeper:
             lambda place: place.write_json(RESULTS, asdict(results_of(record, history, judged.verdicts)) | data)
         )
 
-    def rest(self, record: RunRecord, judged: Verdicts, played: Played, servers: ServerRecord | None) -> None:
+    def rest(
+        self,
+        record: RunRecord,
+        judged: Verdicts,
+        played: Played,
+        servers: ServerRecord | None,
+        checkers: Sequence[Checker],
+    ) -> None:
         """Write everything else, what matters most first. Ctrl-C ends that."""
         if self._place is None:
             return
@@ -163,7 +177,8 @@ class Keeper:
             from splitbrain.reports.page import render  # Most runs of a series are not kept, and do without Jinja.
 
             compressed = world.trace.compressed
-            page = render(record, played.history, judged.verdicts, servers, run_id=_to_shrink(self._recorded()))
+            name = _to_shrink(self._recorded())
+            page = render(record, played.history, judged.verdicts, servers, run_id=name, checkers=checkers)
             self._write(lambda place: place.write(REPORT, page))
             self._write(lambda place: place.write_lines(FAULTS, rows))
             if servers is not None:

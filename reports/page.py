@@ -7,6 +7,7 @@ from typing import Final
 import msgspec
 from markupsafe import Markup
 
+from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
@@ -22,6 +23,7 @@ from .fault_phase import under_faults
 from .faults import Span, spans
 from .judged_run import JudgedRun, reduction
 from .latency import counts
+from .linearization import linearization_of
 from .picture import picture_of
 from .record import Grade, Liveness, RunRecord
 from .server_record import ServerRecord
@@ -77,11 +79,13 @@ def render(
     servers: ServerRecord | None = None,
     smallest: JudgedRun | None = None,
     run_id: str = "",
+    checkers: Sequence[Checker] = (),
 ) -> str:
     """The whole report as HTML. Nothing in it depends on when or where it was made.
 
     If the run was shrunk, the sentence and the picture at the top are those of the `smallest` run. With a `run_id`,
     the page has the command that shrinks the run. A browser puts the folder of the page in the place of the id.
+    With the `checkers` that gave the verdicts, it shows how far the operations can be ordered.
     """
     run = JudgedRun(record, history, verdicts, servers)
     evidence = [each for verdict in verdicts for each in verdict.evidence]
@@ -95,6 +99,7 @@ def render(
         "report.html",
         served=False,
         **_top(smallest or run),
+        linearization=linearization_of(smallest or run, checkers),
         reduction="" if smallest is None else reduction(smallest.size, run.size),
         record=record if smallest is None else record.before_shrinking(),
         run_id=run_id,
@@ -129,6 +134,7 @@ def render_check(
     warnings: Sequence[str] = (),
     began: int | None = None,
     run: RunRecord | None = None,
+    checkers: Sequence[Checker] = (),
 ) -> str:
     """A report of a history from elsewhere; `label` names it in the report, `facts` are more to say of it, by name.
 
@@ -156,7 +162,7 @@ def render_check(
         beyond=tuple(beyond),
         warnings=tuple(renamed(each, names) for each in warnings),
     )
-    return render(record, history, verdicts)
+    return render(record, history, verdicts, checkers=checkers)
 
 
 def _top(run: JudgedRun) -> dict[str, object]:

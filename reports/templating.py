@@ -24,7 +24,9 @@ HERE: Final = Path(__file__).parent
 def render_template(template: str, *, served: bool = False, **values: object) -> str:
     """The page as HTML; all values are escaped. A `served` page may load pages from its own server."""
     is_report = template == "report.html"
-    css = _static("page.css") + _static("chronicle.css" if is_report else "lists.css")
+    css = "".join(
+        map(_static, ("page.css", *(("chronicle.css", "linearization.css") if is_report else ("lists.css",))))
+    )
     script = (
         _static("page.js") + (_static("chronicle.js") if is_report else "") + (_static("live.js") if served else "")
     )

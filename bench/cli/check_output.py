@@ -191,6 +191,7 @@ def write_report(checked: CheckResult, report: str) -> None:
         (*([] if checked.instead is None else [hint(checked.instead)]), *checked.notes, *checked.lints),
         checked.began,
         checked.record if checked.choice.from_run or checked.choice.guessed else None,
+        checked.choice.checkers,
     )
     try:
         output_file.write(report, [page.encode("utf-8", "backslashreplace")])

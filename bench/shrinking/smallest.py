@@ -17,6 +17,7 @@ from ..definition.test import Test
 from ..directories.directory import explained, read_servers
 from ..directories.names import REPORT, SMALLEST
 from ..driving.driver import Progress
+from ..driving.preparation import resolve
 from ..driving.replay_command import replay_command
 from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
@@ -88,7 +89,8 @@ def keep_smallest(
             shutil.rmtree(where)
             small.directory.rename(where)
         shown = JudgedRun(small.record, small.history, small.verdicts, read_servers(where))
-        page = render(result.record, result.history, result.verdicts, read_servers(directory), shown)
+        servers, (_, workload) = read_servers(directory), resolve(test)
+        page = render(result.record, result.history, result.verdicts, servers, shown, checkers=workload.checkers)
         output_file.write(directory / REPORT, [page.encode("utf-8", "backslashreplace")])
     return replace(small, directory=where), finished
 

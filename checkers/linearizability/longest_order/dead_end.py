@@ -1,0 +1,172 @@
+"""Tries the orders of a few operations, to learn in which states an impossible answer could have been given."""
+
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass
+from heapq import heappop, heappush
+from itertools import count
+from math import inf
+from operator import itemgetter
+from typing import Final, NamedTuple
+
+from splitbrain.histories.operation import Operation
+
+from ...models.model import Model, State
+from ...models.values import canonical
+from ...verdict import weakened
+from ..remaining_budget import Deadline
+
+STEPS: Final = 10_000
+"""Maximum number of steps of the model in one search."""
+
+
+@dataclass(frozen=True)
+class Refusal:
+    """A state that the operation could have met, which the operation `left_by` has made, if that is known.
+
+    Either the model refuses the answer there. Or it allows it, and then the order ends at the operation `displaces`.
+    """
+
+    state: State
+    left_by: Operation | None
+    displaces: Operation | None
+
+
+@dataclass(frozen=True)
+class DeadEnd:
+    """The first operation to return that an order has no place for.
+
+    `is_complete` says that the `refusals` have all possible states, and `is_furthest` that no order ends later.
+    """
+
+    operation: Operation
+    refusals: Sequence[Refusal]
+    is_complete: bool
+    is_furthest: bool
+
+
+def return_of(operation: Operation) -> float:
+    return inf if operation.return_ is None else operation.return_
+
+
+class _Meeting(NamedTuple):
+    """The state in which the stuck operation was placed, also in its canonical `form`."""
+
+    form: Hashable
+    state: State
+    left_by: Operation | None
+    is_allowed: bool
+
+
+class _Path(NamedTuple):
+    """An order of some operations. `done` has a bit for each of them."""
+
+    operations: tuple[Operation, ...]
+    done: int
+    state: State
+    left_by: Operation | None = None
+    meeting: _Meeting | None = None
+
+
+class Search:
+    """The orders of operations from some `states` until `stuck` returns, beginning with those near a `known` order.
+
+    `longest` is the order that gets furthest, and `unplaced` the first operation to return that it lacks.
+
+    Where the model refuses the answer of `stuck`, the search goes on as if it had given another. The state counts as
+    possible only if all earlier answers fit then.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        operations: Sequence[Operation],
+        stuck: Operation,
+        states: Sequence[State],
+        known: Sequence[Operation],
+        clock: Deadline,
+    ) -> None:
+        self._model, self.stuck = model, stuck
+        # In the order of returns, so that the lowest bit that a path lacks is the operation that is due first.
+        self._operations = sorted((each for each in operations if each.call < return_of(stuck)), key=return_of)
+        self._bits = {each.index: 1 << place for place, each in enumerate(self._operations)}
+        self._answered = (1 << sum(each.return_ is not None for each in self._operations)) - 1
+        self._goal = self._bits[stuck.index].bit_length()
+        self._seen: defaultdict[Hashable, list[int]] = defaultdict(list)
+        self._waiting: list[tuple[int, int, int, _Path]] = []
+        self._numbers = count()
+        self._steps = 0
+        self._meetings: dict[Hashable, tuple[tuple[int, int], _Meeting]] = {}
+        self._best = _Path((), 0, states[0])
+        self._follow(states, known)
+        while self._waiting and self._steps < STEPS and not (self._meetings and clock.spent()):
+            unanswered, _, _, path = heappop(self._waiting)
+            for operation in self._next(path):
+                for longer in self._extended(path, operation):
+                    self._add(longer, unanswered + (operation.return_ is None))
+        self.is_complete = not self._waiting
+        self.longest = self._best.operations
+        self.unplaced = self._operations[_reach(self._best)]
+
+    @property
+    def refusals(self) -> list[Refusal]:
+        """The states come first that need the fewest operations without an answer."""
+        found = []
+        for (reach, _), meeting in sorted(self._meetings.values(), key=itemgetter(0), reverse=True):
+            fits_others = reach >= self._goal
+            if meeting.is_allowed != fits_others:
+                found.append(Refusal(meeting.state, meeting.left_by, None if fits_others else self._operations[reach]))
+        return found
+
+    def _follow(self, states: Sequence[State], known: Sequence[Operation]) -> None:
+        """Let the search begin at each step of the known order."""
+        paths = [_Path((), 0, state) for state in states]
+        for path in paths:
+            self._add(path, 0)
+        for operation in known:
+            longer = [each for path in paths for each in self._extended(path, operation)]
+            paths = list({canonical(each.state): each for each in longer}.values())
+            for path in paths:
+                self._add(path, 0)
+
+    def _next(self, path: _Path) -> Iterator[Operation]:
+        """The operations that real time allows to come next."""
+        due = self._operations[_reach(path) :]
+        return (each for each in due if not due[0].precedes(each) and not path.done & self._bits[each.index])
+
+    def _extended(self, path: _Path, operation: Operation) -> Iterator[_Path]:
+        self._steps += 1
+        states, meeting = self._model.after(path.state, operation), path.meeting
+        if operation is self.stuck:
+            meeting = _Meeting(canonical(path.state), path.state, path.left_by, is_allowed=bool(states))
+            states = states or (*self._model.after(path.state, weakened(operation)), path.state)
+        for state in states:
+            left_by = path.left_by if state == path.state else operation
+            yield _Path((*path.operations, operation), path.done | self._bits[operation.index], state, left_by, meeting)
+
+    def _add(self, path: _Path, unanswered: int) -> None:
+        """Note how far a path gets, unless an equal one needed only some of its operations without an answer.
+
+        Paths wait the longer, the more such operations the search has added, because these can be combined without end.
+        """
+        meeting, reach = path.meeting, _reach(path)
+        equals = self._seen[path.done & self._answered, canonical(path.state), meeting and (meeting.form,)]
+        if any(not done & ~path.done for done in equals):
+            return
+        equals.append(path.done)
+        if meeting is not None:
+            merit = min(reach, self._goal), -(path.done & ~self._answered).bit_count()
+            if meeting.form not in self._meetings or merit > self._meetings[meeting.form][0]:
+                self._meetings[meeting.form] = merit, meeting
+        if reach < self._goal:
+            if meeting is None or meeting.is_allowed:
+                self._best = max(self._best, path, key=self._merit)
+            heappush(self._waiting, (unanswered, -len(path.operations), next(self._numbers), path))
+
+    def _merit(self, path: _Path) -> tuple[int, int, int]:
+        return _reach(path), (path.done & self._answered).bit_count(), -len(path.operations)
+
+
+def _reach(path: _Path) -> int:
+    """The number of returns that a path gets past: that of the ones at the end of its bits."""
+    return (~path.done & (path.done + 1)).bit_length() - 1

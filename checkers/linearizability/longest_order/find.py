@@ -1,0 +1,147 @@
+"""Finds the longest order of an object's operations that real time and the model allow.
+
+The engines find the first return at which the history is not linearizable, and an order up to there. dead_end.py then
+tries the other orders of the last operations. So the work in Python grows only with the length of the history.
+"""
+
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cache
+from typing import Final
+
+from splitbrain.histories.operation import Operation
+
+from ...models.model import Model, State
+from ...models.values import canonical
+from ...verdict import Validity, weakened
+from ..engines.choose import decide
+from ..evidence.excerpt import prefix
+from ..prepare import relevant
+from ..remaining_budget import BETWEEN_LOOKS, Deadline
+from ..verify import is_linearization
+from .dead_end import DeadEnd, Search, return_of
+
+WINDOW: Final = 60
+"""The number of operations at the end of an order whose states are kept, and whose other orders are tried."""
+
+
+@dataclass(frozen=True)
+class Point:
+    """An operation takes effect. It has several states only if the model leaves a choice."""
+
+    operation: Operation
+    before: tuple[State, ...]
+    after: tuple[State, ...]
+
+
+@dataclass(frozen=True)
+class Order:
+    """A verified order, with the `points` of its last operations. Without a `dead_end` it is a linearization."""
+
+    operations: Sequence[Operation]
+    points: Sequence[Point]
+    dead_end: DeadEnd | None = None
+
+
+def longest_order(
+    model: Model, operations: Sequence[Operation], clock: Deadline, suspect: Operation | None = None
+) -> Order | None:
+    """The order that explains the answers of one object up to the latest return; None if none is found in time.
+
+    `suspect` is an operation near which the order probably ends. It only saves time.
+    """
+    operations = relevant(model, operations)
+    try:
+        proposed, stuck = _until_first_failure(model, operations, clock, suspect)
+        model = model.specialised(operations) if model.specialised else model
+        order = _followed(model, proposed, clock)
+    except TimeoutError:
+        return None
+    if stuck is not None:
+        order = _to_dead_end(model, operations, order, stuck, clock)
+    return order if _is_verified(model, operations, order) else None
+
+
+def _until_first_failure(
+    model: Model, operations: Sequence[Operation], clock: Deadline, suspect: Operation | None
+) -> tuple[Sequence[Operation], Operation | None]:
+    """A linearization of the history before its first impossible return, and the operation that returns there."""
+    by_index = {each.index: each for each in operations}
+    returns = sorted((each for each in operations if each.return_ is not None), key=return_of)
+
+    @cache
+    def order_with(answers: int) -> Sequence[int] | None:
+        """A linearization of the history up to so many answers."""
+        if not answers:
+            return ()
+        cut = int(return_of(returns[answers - 1])) + 1
+        part = relevant(model, prefix(model, operations, cut))
+        result = decide(model.specialised(part) if model.specialised else model, part, clock.left())
+        if result.validity is Validity.UNKNOWN or clock.spent():
+            raise TimeoutError
+        return result.order if result.validity is Validity.VALID else None
+
+    possible, impossible = 0, len(returns) + 1
+    guess = len(returns) if suspect is None else bisect_left(returns, return_of(suspect), key=return_of)
+    stride = 1
+    while possible + 1 < impossible:  # Steps away from the guess double, until halving is quicker.
+        answers = guess if possible < guess < impossible else (possible + impossible) // 2
+        if order_with(answers) is None:
+            impossible, guess = answers, answers - stride
+        else:
+            possible, guess = answers, answers + stride
+        stride *= 2
+    order = [by_index[index] for index in order_with(possible) or ()]
+    return order, returns[possible] if possible < len(returns) else None
+
+
+def _followed(model: Model, proposed: Sequence[Operation], clock: Deadline) -> Order:
+    """As much of the order as the model allows. The engine did not know the answers that came after its cut."""
+    last: deque[Point] = deque(maxlen=WINDOW)
+    length = 0
+    for length, point in enumerate(_points(model, (model.initial,), proposed), 1):
+        last.append(point)
+        if length % BETWEEN_LOOKS == 0 and clock.spent():
+            raise TimeoutError
+    return Order(proposed[:length], tuple(last))
+
+
+def _points(model: Model, states: tuple[State, ...], operations: Iterable[Operation]) -> Iterator[Point]:
+    for operation in operations:
+        after = tuple(following for state in states for following in model.after(state, operation))
+        if len(after) > 1:
+            after = tuple({canonical(state): state for state in after}.values())
+        if not after:
+            return
+        yield Point(operation, states, after)
+        states = after
+
+
+def _to_dead_end(
+    model: Model, operations: Sequence[Operation], order: Order, stuck: Operation, clock: Deadline
+) -> Order:
+    """The order with the best end that a search among its last operations finds."""
+    fixed = order.operations[: len(order.operations) - len(order.points)]
+    states = order.points[0].before if order.points else (model.initial,)
+    placed = {each.index for each in fixed}
+    free = [each for each in operations if each.index not in placed]
+    search = Search(model, free, stuck, states, order.operations[len(fixed) :], clock)
+    is_furthest = search.unplaced is stuck or (search.is_complete and not fixed)
+    if search.unplaced is not stuck:
+        # As when a read saw the value of a compare-and-set that later answers "no". The engine went on to that answer,
+        # but with all answers known, the order ends at the read.
+        search = Search(model, free, search.unplaced, states, search.longest, clock)
+    dead_end = DeadEnd(search.stuck, search.refusals, search.is_complete and not fixed, is_furthest)
+    return Order((*fixed, *search.longest), tuple(_points(model, states, search.longest))[-WINDOW:], dead_end)
+
+
+def _is_verified(model: Model, operations: Sequence[Operation], order: Order) -> bool:
+    """Whether it is a linearization, if those operations may be left out that were still open at its dead end."""
+    indexes = [each.index for each in order.operations]
+    if order.dead_end is not None:
+        end, placed = return_of(order.dead_end.operation), set(indexes)
+        begun = (each for each in operations if each.call < end)
+        operations = [each if each.index in placed or return_of(each) < end else weakened(each) for each in begun]
+    return is_linearization(model, operations, indexes)

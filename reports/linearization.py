@@ -1,0 +1,224 @@
+"""The part of a report that shows how far the operations of a key can be ordered, and the model's states on the way."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import zip_longest
+from json import dumps
+from math import inf
+from typing import Final
+
+from splitbrain.checkers.checker import Budget, Checker, model_in
+from splitbrain.checkers.linearizability.longest_order.dead_end import Refusal, return_of
+from splitbrain.checkers.linearizability.longest_order.find import WINDOW, Order, longest_order
+from splitbrain.checkers.linearizability.remaining_budget import Deadline
+from splitbrain.checkers.linearizability.ties import settled
+from splitbrain.checkers.models import values
+from splitbrain.checkers.models.model import Model, State
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.operation import Operation, Value
+
+from .clients import client_names, renamed
+from .judged_run import JudgedRun
+from .order_layout import Bar, Layout, layout
+from .times import format_of
+from .words import answer, clipped, name, plain, request
+
+KEYS, STATES = 3, 8
+"""Maximum number of keys whose order is drawn, and of states that are listed for a wrong answer."""
+SECONDS, SECONDS_PER_OPERATION = 3.0, 1e-4
+"""The processor time for finding the orders of one page."""
+LONG: Final = 160
+"""Longer states and answers are shortened."""
+
+
+@dataclass(frozen=True)
+class StateRow:
+    """A state that the wrong answer could have met, where it comes from, and why the answer does not fit."""
+
+    state: str
+    origin: str
+    reason: str
+
+
+@dataclass(frozen=True)
+class Drawing:
+    """The order of one key. `wrong` names the operation that has no place in it, and is "" for a linearization."""
+
+    key: str | None
+    order: Order
+    layout: Layout
+    wrong: str
+    states: Sequence[StateRow]
+
+
+@dataclass(frozen=True)
+class Linearization:
+    """The drawings of some of the `keys` that have the verdict. If there are none, `excuse` says why."""
+
+    is_valid: bool
+    drawings: Sequence[Drawing] = ()
+    keys: int = 0
+    excuse: str = "The order was not found in the few seconds that a report may take"
+
+
+def linearization_of(run: JudgedRun, checkers: Sequence[Checker]) -> Linearization | None:
+    """The orders for the verdict on linearizability, an invalid one first; None if the run has no such verdict."""
+    models = {model.name: model for model in map(model_in, checkers) if model is not None}
+    for verdict in sorted(run.verdicts, key=bool):
+        model = models.get(str(verdict.details.get("model")))
+        if model is not None and "witness" in verdict.details and verdict.validity is not Validity.UNKNOWN:
+            try:
+                return _linearization(run, model, verdict)
+            except Exception as error:  # A user's model meets states here that the checker has never given it.
+                return Linearization(bool(verdict), excuse=f"Following the model raised {error!r}")
+    return None
+
+
+def _linearization(run: JudgedRun, model: Model, verdict: Verdict) -> Linearization:
+    history = run.history
+    clock = Deadline(Budget(seconds=None), SECONDS + SECONDS_PER_OPERATION * len(history))
+    if history.coarse:
+        history, _ = settled(model, history, clock.left())
+    objects: defaultdict[Value, list[Operation]] = defaultdict(list)
+    for each in history.operations:
+        if each.f in model.functions:
+            objects[model.partition(each)].append(each)
+    keys = sorted(objects, key=lambda key: -len(objects[key])) if verdict else _invalid_keys(run, verdict)
+    culprits = {evidence.culprit for evidence in verdict.evidence}
+    words, drawings = _Words(run, model), []
+    for key in keys[:KEYS]:
+        suspect = next((each for each in objects[key] if each.index in culprits), None)
+        order = longest_order(model, objects[key], clock, suspect)
+        if order is not None and (order.operations if verdict else order.dead_end):
+            drawings.append(words.drawing(key, order, objects[key]))
+    return Linearization(bool(verdict), drawings, len(keys))
+
+
+def _invalid_keys(run: JudgedRun, verdict: Verdict) -> list[Value]:
+    """The key of the page's title comes first, and those without evidence last."""
+    told = run.violation and run.violation.operation
+    proven = [each.key for each in sorted(verdict.evidence, key=lambda each: each.culprit != told)]
+    rows = verdict.details["by_key"]
+    assert isinstance(rows, list)
+    return list(dict.fromkeys((*proven, *(row["key"] for row in rows if row["validity"] == Validity.INVALID))))
+
+
+class _Words:
+    """Puts the operations and states of a run into words."""
+
+    def __init__(self, run: JudgedRun, model: Model) -> None:
+        self._model = model
+        self._names = client_names(run.history.operations, run.history.labels)
+        self._clock = format_of(run.history, run.record.started_at)
+        self._servers: Mapping[int, str] = run.servers.asked if run.servers else {}
+
+    def drawing(self, key: Value, order: Order, operations: Sequence[Operation]) -> Drawing:
+        end = order.dead_end
+        drawn = layout(list(self._placed(order)), list(self._unplaced(order, operations)))
+        states = [self._row(each, end.operation) for each in end.refusals[:STATES]] if end else []
+        return Drawing(None if key is None else name(key), order, drawn, self._by(end.operation) if end else "", states)
+
+    def _placed(self, order: Order) -> Iterator[Bar]:
+        first = len(order.operations) - len(order.points) + 1
+        for number, point in enumerate(order.points, first):
+            before, after = _apart(self._states(point.before), self._states(point.after))
+            remark = "" if point.operation.outcome == "ok" else " (without an answer, it may take effect at any time)"
+            facts = {"Place in the order": f"{number:,}{remark}", "State before": before, "State after": after}
+            yield self._bar(point.operation, "placed", facts, after if after != before or number == first else "")
+
+    def _unplaced(self, order: Order, operations: Sequence[Operation]) -> Iterator[Bar]:
+        """The wrong answer, and the other operations of that time that the order lacks."""
+        end, placed = order.dead_end, {each.index for each in order.operations}
+        first = order.points[0].operation.call if len(order.points) < len(order.operations) else -inf
+        last = return_of(end.operation) if end else inf
+        if end is not None:
+            placed.add(end.operation.index)
+            rows = (self._row(each, end.operation) for each in end.refusals[:STATES])
+            yield self._bar(end.operation, "stuck", {f"In state {row.state}": row.reason for row in rows})
+        others = [each for each in operations if each.index not in placed and each.call < last]
+        for each in [each for each in others if (each.return_ or each.call) >= first][-WINDOW // 2 :]:
+            yield self._bar(each, "unplaced", {"Not in the order": _WHY_UNPLACED[each.outcome]})
+
+    def _bar(self, operation: Operation, role: str, facts: Mapping[str, str], state: str = "") -> Bar:
+        known = {
+            "Time": self._clock.between(operation.invoked, operation.completed),
+            "Server": self._servers.get(operation.index, ""),
+        }
+        facts = {**facts, **{label: text for label, text in known.items() if text}}
+        label = _label(operation, 26)
+        return Bar(
+            operation, self._names[operation.process], role, label, _short(state, 16), self._by(operation), facts
+        )
+
+    def _row(self, refusal: Refusal, wrong: Operation) -> StateRow:
+        if (writer := refusal.left_by) is not None:
+            origin = f"{self._names[writer.process]}'s {request(writer)}{self._clock.when(writer.invoked)}"
+            origin += "" if writer.outcome == "ok" else ", which got no answer"
+        else:
+            origin = "the start" if refusal.state == self._model.initial else "an earlier operation"
+        return StateRow(plain(self._states([refusal.state]), LONG), origin, self._reason(refusal, wrong))
+
+    def _reason(self, refusal: Refusal, wrong: Operation) -> str:
+        if refusal.displaces is not None:
+            return f"the answer fits, but then {self._by(refusal.displaces)} has no place"
+        outputs = [output for output, _ in self._model.step(refusal.state, wrong)]
+        if not outputs:
+            return "the model does not allow this operation here"
+        # Some models also accept None, from a system that leaves the answer out.
+        outputs = [each for each in outputs if each is not None] or outputs
+        if outputs == [refusal.state]:
+            allowed = self._states(outputs)
+        elif self._model.agrees is values.same or all(isinstance(each, int | str | None) for each in outputs):
+            allowed = " or ".join(dict.fromkeys(map(_value, outputs)))
+        else:  # Only the model's `agrees` knows what these outputs mean.
+            return f"the model does not allow the answer {answer(wrong, LONG)} here"
+        allowed, answered = _apart(allowed, _value(wrong.output))
+        return f"the answer would be {allowed}, not {answered}"
+
+    def _by(self, operation: Operation) -> str:
+        return f"{self._names[operation.process]}'s {_label(operation, LONG)}"
+
+    def _states(self, states: Sequence[State]) -> str:
+        describe = _value if self._model.describe_state is values.show else self._model.describe_state
+        described = (renamed(str(describe(each)), self._names) or "empty" for each in states)
+        return " or ".join(dict.fromkeys(described))
+
+
+_WHY_UNPLACED: Final = {
+    "ok": "it was still open where the order ends",
+    "fail": "it failed, so it must have no effect",
+    "info": "it got no answer, and this order does not need it",
+}
+
+
+def _label(operation: Operation, limit: int) -> str:
+    """`write 7`, `read → 4`, `cas 3 to 4 → no answer`."""
+    asked, answered = request(operation, 10_000), answer(operation, 10_000)
+    if operation.f == "cas":
+        asked = asked.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
+    return clipped(asked, limit) + ("" if answered == "done" else f" → {_short(answered, limit)}")
+
+
+def _value(value: object) -> str:
+    """A state or an output in JSON's notation, like the answers beside it. Sets are sorted, so that pages are equal."""
+    if isinstance(value, frozenset):
+        return f"{{{', '.join(sorted(map(_value, value)))}}}"
+    if type(value) is tuple:
+        return f"[{', '.join(map(_value, value))}]"
+    return dumps(value, ensure_ascii=False) if isinstance(value, int | str | None) else repr(value)
+
+
+def _short(text: str, limit: int) -> str:
+    """The text without its middle, because strings and queues grow at their end."""
+    return text if len(text) <= limit else f"{text[: limit // 3]}…{text[-(2 * limit // 3) :]}"
+
+
+def _apart(one: str, other: str) -> tuple[str, str]:
+    """Two texts. Of long ones, the parts around their first difference."""
+    if max(len(one), len(other)) <= LONG:
+        return one, other
+    differences = (place for place, (a, b) in enumerate(zip_longest(one, other)) if a != b)
+    skipped = max(0, next(differences, 0) - LONG // 4)
+    lead = "…" if skipped else ""
+    return clipped(lead + one[skipped:], LONG // 2), clipped(lead + other[skipped:], LONG // 2)
