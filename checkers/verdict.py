@@ -28,11 +28,15 @@ class Validity(StrEnum):
 
 @dataclass(frozen=True)
 class Dependency:
-    """Of two operations, by index, `before` has to come first; `why` in a few words."""
+    """Of two operations, by index, `before` has to come first; `why` in a few words.
+
+    `kind` is `ww`, `wr`, `rw`, `process` or `realtime`, and "" for several steps in one.
+    """
 
     before: int
     after: int
     why: str
+    kind: str = ""
 
 
 @dataclass(frozen=True, repr=False)

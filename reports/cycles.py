@@ -15,6 +15,16 @@ RADIUS: Final = 20
 """The size of the graph and of a node, in pixels."""
 RED: Final = "var(--bad, #c62828)"
 
+KINDS: Final = {
+    "ww": "the next transaction wrote after this one",
+    "wr": "the next transaction read this one's write",
+    "rw": "this transaction's read missed the value that the next one wrote",
+    "process": "one client ran both, in this order",
+    "realtime": "this transaction ended before the next one began",
+}
+"""What each kind of edge means."""
+LINE: Final = 16
+
 Point = tuple[float, float]
 
 
@@ -31,7 +41,13 @@ def cycle_svg(evidence: Evidence) -> str:
     height = HEIGHT if len(around) > 2 else HEIGHT // 2
     parts = [part for each in evidence.cycle for part in _arrow(each, places, height)]
     parts += [part for index in around for part in _node(names[index], places[index], height)]
-    words = "; ".join(f"{names[each.before]} before {names[each.after]} ({each.why})" for each in evidence.cycle)
+    for kind in sorted(KINDS.keys() & {each.kind for each in evidence.cycle}):
+        height += LINE
+        place = f'text-anchor="middle" x="{WIDTH // 2}" y="{height - 4}"'
+        parts.append(f'<text {place} font-size="12" opacity=".75">{kind}: {KINDS[kind]}</text>')
+    words = "; ".join(
+        f"{names[each.before]} before {names[each.after]} ({each.kind} {each.why})" for each in evidence.cycle
+    )
     return (
         f'<svg class="cycle" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}" role="img" '
         'font-size="13" fill="currentColor" '
@@ -66,7 +82,8 @@ def _arrow(each: Dependency, places: dict[int, Point], height: int) -> Iterator[
     yield f'<polygon points="{_head((mx, my), (ex, ey))}" fill="{RED}"/>'
     tx, ty = (ax + bx) / 4 + mx / 2 + out[0] * 8, (ay + by) / 4 + my / 2 + out[1] * 12
     anchor = "middle" if abs(out[0]) < 0.1 else "start" if out[0] > 0 else "end"
-    yield f'<text text-anchor="{anchor}" dy=".35em" x="{tx:.0f}" y="{ty:.0f}">{escape(plain(each.why, 40))}</text>'
+    kind = f'<tspan font-weight="700" fill="{RED}">{escape(each.kind)}</tspan> ' if each.kind else ""
+    yield f'<text text-anchor="{anchor}" dy=".35em" x="{tx:.0f}" y="{ty:.0f}">{kind}{escape(plain(each.why, 40))}</text>'
 
 
 def _towards(begin: Point, end: Point, by: float) -> Point:

@@ -1,6 +1,6 @@
 """Draws a stretch of a run as a static SVG: a row for each client, server and family of faults.
 
-Operations that share a pixel are merged, so the size of the picture does not depend on the length of the run.
+Each operation has its own bar. Only in a long run, those that share a pixel are merged, so that the page stays small.
 """
 
 from collections import defaultdict
@@ -32,6 +32,8 @@ MOST_LABELLED: Final = 2000
 """In a timeline of more operations than this, no bar has room for a label."""
 NARROWER: Final = {"info": 11, "fail": 6}
 """Pixels: in such a timeline failures lie on the bars of successes, and are narrower so that all can be seen."""
+STAIRS: Final = (-8, -4, 0, 4, 8)
+"""Pixels: how far below the middle of their row short bars lie that would touch each other."""
 MARK: Final = 4
 """Pixels: events that are this close share a mark."""
 MOST_TITLED: Final = 3
@@ -95,8 +97,13 @@ def timeline(
     rows = {client: place % MOST_ROWS for place, client in enumerate(clients)}
     titles = [f"{name}, …" if n + MOST_ROWS < len(clients) else name for n, name in enumerate(clients[:MOST_ROWS])]
     bars: defaultdict[tuple[int, str], set[tuple[int, int]]] = defaultdict(set)
+    by_row: defaultdict[int, list[Operation]] = defaultdict(list)
     for each in operations:
-        bars[rows[names[each.process]], each.outcome].add((axis.x(each.invoked), axis.x(each.completed)))
+        row = rows[names[each.process]]
+        if len(operations) > MOST_LABELLED:
+            bars[row, each.outcome].add((axis.x(each.invoked), axis.x(each.completed)))
+        else:
+            by_row[row].append(each)
     backdrop = sorted(_backdrop(axis, faults, servers), key=lambda bar: (bar[1] == "fault", bar[0]))
     for title, css_class, start, stop in backdrop:
         if title not in titles:
@@ -104,17 +111,17 @@ def timeline(
         bars[titles.index(title), css_class].add((axis.x(start), axis.x(stop)))
     events = _events(axis, servers, titles)
     parts = [f'<text y="{row * ROW + 16}">{escape(clipped(title, 20))}</text>' for row, title in enumerate(titles)]
-    parts += _bars(bars, NARROWER if len(operations) > MOST_LABELLED else {})
+    parts += _bars(bars)
+    parts += (path for row, own in by_row.items() for path in _own_bars(axis, own, row))
     parts += events
     indexes = set() if evidence is None else {evidence.culprit, *(each.index for each in evidence.operations[-100:])}
     if evidence is not None:
         proof = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
         parts += (_proof(axis, each, row) for each, row in proof)
         parts += _cycle(axis, evidence, proof) if cycle else ()
-    if len(operations) <= MOST_LABELLED and not cycle:
+    if not cycle:
         keyed = len({each.key for each in operations}) > 1
-        for row in range(min(len(clients), MOST_ROWS)):
-            own = [each for each in operations if rows[names[each.process]] == row]
+        for row, own in sorted(by_row.items()):
             parts += _labels(axis, own, row, keyed, indexes)
     return axis.svg(parts, len(titles) * ROW, "Timeline of operations, leaders and faults")
 
@@ -152,11 +159,29 @@ def _backdrop(
         yield fault.family, "fault", fault.start, fault.stop
 
 
-def _bars(bars: Mapping[tuple[int, str], Iterable[tuple[int, int]]], heights: Mapping[str, int]) -> Iterator[str]:
-    """A path for each row and CSS class. The classes in `heights` come last, and the narrowest lies on top."""
-    for row, css_class in sorted(bars, key=lambda bar: (-heights.get(bar[1], ROW), bar)):
-        style = f' style="stroke-width:{heights[css_class]}"' if css_class in heights else ""
+def _bars(bars: Mapping[tuple[int, str], Iterable[tuple[int, int]]]) -> Iterator[str]:
+    """A path for each row and CSS class. The classes in NARROWER come last, and the narrowest lies on top."""
+    for row, css_class in sorted(bars, key=lambda bar: (-NARROWER.get(bar[1], ROW), bar)):
+        style = f' style="stroke-width:{NARROWER[css_class]}"' if css_class in NARROWER else ""
         yield f'<path class="{css_class}"{style} d="{_path(row, bars[row, css_class])}"/>'
+
+
+def _own_bars(axis: Axis, operations: Sequence[Operation], row: int) -> Iterator[str]:
+    """The bars of a row. One that touches the next ends a little early, or if it is too short, they form stairs."""
+    paths: defaultdict[str, str] = defaultdict(str)
+    starts = [*(axis.x(each.invoked) for each in operations), WIDTH]
+    stair = 0
+    for each, start, following in zip(operations, starts, starts[1:], strict=False):
+        stop, y = max(axis.x(each.completed), start + 2), row * ROW + ROW // 2
+        if stop <= following or each.completed is None:
+            stop = max(min(stop, following - 2), start + 2)
+        touches = stop >= following
+        if (touches or stair) and stop - start < ROW:
+            paths[f"{each.outcome} stair"] += f"M{start} {y + STAIRS[stair % len(STAIRS)]}H{stop}"
+        else:
+            paths[each.outcome] += f"M{start} {y}H{stop}"
+        stair = stair + 1 if touches else 0
+    return (f'<path class="{css_class}" d="{path}"/>' for css_class, path in sorted(paths.items()))
 
 
 def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:
@@ -210,8 +235,9 @@ def _cycle(axis: Axis, evidence: Evidence, proof: Sequence[tuple[Operation, int]
     for edge in evidence.cycle:
         if edge.before in places and edge.after in places:
             (ax, ay), (bx, by) = places[edge.before], places[edge.after]
-            bend = f"{(ax + bx) // 2 + (30 if by > ay else -30)} {(ay + by) // 2 + (-22 if bx > ax else 22)}"
-            yield f'<path class="edge" marker-end="url(#head)" d="M{ax} {ay}Q{bend} {bx} {by}"/>'
+            x, y = (ax + bx) // 2 + (30 if by > ay else -30), (ay + by) // 2 + (-22 if bx > ax else 22)
+            yield f'<text class="kind" x="{x}" y="{max(y + 4, 9)}">{escape(edge.kind)}</text>'
+            yield f'<path class="edge" marker-end="url(#head)" d="M{ax} {ay}Q{x} {y} {bx} {by}"/>'
     for number, each in enumerate(evidence.operations, 1):
         if each.index in places:
             x, y = places[each.index]

@@ -38,7 +38,7 @@ def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Eviden
     reasons = explanation.shown
     missed = next((each.before for each in reasons if each.kind == RW), next(iter(explanation.names)))
     keys = {canonical(each.key): each.key for each in reasons if each.key is not None}
-    cycle = [Dependency(rows[each.before], rows[each.after], why(each)) for each in reasons]
+    cycle = [Dependency(rows[each.before], rows[each.after], why(each), each.kind) for each in reasons]
     if explanation.left_out:
         cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.left_out:,} more steps"))
     operations = operations_at(history, (rows[t] for t in explanation.names))
