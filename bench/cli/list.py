@@ -31,8 +31,11 @@ from .terminal import show, shown_path, width
 
 KINDS = ("systems", "options", "workloads", "faults", "models", "levels", "checkers", "bugs", "runs")
 
+NARROWEST = 40
+"""The fewest characters in a line of a table's last column."""
+
 ORIGINS = {
-    "teaching": "Teaching systems (written for Splitbrain, with planted bugs; they run in the simulator)",
+    "teaching": "Bundled systems (written for Splitbrain, with planted bugs; they run in the simulator)",
     "database": "Real databases (they run as processes, and must be installed)",
     "maelstrom": "Your own programs for Maelstrom",
     "installed": "Systems of installed packages",
@@ -243,11 +246,17 @@ def loaded() -> Iterator[tuple[str, System]]:
 
 
 def echo(rows: Sequence[Sequence[str]]) -> None:
-    """Print the rows as columns; the last one is wrapped within the terminal's width."""
+    """Print the rows as columns; the last one is wrapped within the terminal's width, or gets its own lines."""
     *widths, _ = (max(map(len, column)) + 2 for column in zip(*rows, strict=True))
     indent = sum(widths)
+    is_below = width() - indent < NARROWEST
+    margin = " " * (4 if is_below else indent)
     for row in rows:
         head = "".join(cell.ljust(width) for cell, width in zip(row, widths, strict=False))
-        room = max(40, width() - indent)
-        text = textwrap.wrap(row[-1], room, break_on_hyphens=False) or [""]
-        click.echo("\n".join(map(printable, (head + f"\n{' ' * indent}".join(text)).split("\n"))))
+        text = textwrap.wrap(row[-1], width() - len(margin), break_on_hyphens=False) or [""]
+        first = (
+            textwrap.wrap(head, width(), break_long_words=False, break_on_hyphens=False)
+            if is_below
+            else [head + text.pop(0)]
+        )
+        click.echo("\n".join(map(printable, (*first, *(margin + line for line in text)))))

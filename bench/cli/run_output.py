@@ -22,7 +22,7 @@ from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
 from .jobs import jobs
 from .simulator_hint import simulator_hint
-from .terminal import Reporter, announce, reporter, rows, show, shown_path
+from .terminal import Reporter, announce, height, reporter, rows, show, shown_path
 from .verbosity import verbosity
 
 ADVICE: Final = {
@@ -126,7 +126,8 @@ def brief(
         return [Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
     again = digest.again_lines(record if shown.size == results.size else record.before_shrinking())
     end = [*remarks, verdict, *again, *files]
-    room = (digest.PASS_ROWS if record.grade == "valid" else digest.FAILURE_ROWS) - spare - sum(map(rows, end))
+    screen = digest.PASS_ROWS if record.grade == "valid" else max(digest.FAILURE_ROWS, height() - 2)
+    room = screen - spare - sum(map(rows, end))
     warnings = (*record.warnings, *warnings)
     if shown.violation is None:
         return [*digest.warning_lines(warnings, room, rows), *end]

@@ -147,7 +147,9 @@ def reporter(label: str) -> Iterator[Reporter]:
 def announce(text: str) -> None:
     """Say on standard error what begins now, unless the command is quiet."""
     if verbosity() != "quiet":
-        echo(printable(text), err=True)
+        line = Line(printable(text), "strong")
+        parts = folded(line) if sys.stderr is not None and sys.stderr.isatty() else [line]
+        echo("\n".join(part.text for part in parts), err=True)
 
 
 def show(lines: Sequence[Line]) -> None:
@@ -197,6 +199,13 @@ def rows(line: Line) -> int:
     if not sys.stdout.isatty():
         return 1
     return sum(len(part.text) // (width() + 1) + 1 for part in folded(line))
+
+
+def height() -> int:
+    """The number of rows of the terminal; 0 if the output goes elsewhere."""
+    from shutil import get_terminal_size
+
+    return get_terminal_size().lines if sys.stdout.isatty() else 0
 
 
 def width() -> int:
