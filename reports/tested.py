@@ -10,7 +10,8 @@ from .words import counted
 class Tested(msgspec.Struct, frozen=True, kw_only=True):
     """The counts of one run, or their sum over many runs.
 
-    "During faults" means acknowledged while a fault was active that had an effect.
+    "During faults" means acknowledged while a fault was active that had an effect. A permanent crash does not
+    count there, because it is active for the whole rest of the run.
     """
 
     __test__ = False
@@ -20,6 +21,9 @@ class Tested(msgspec.Struct, frozen=True, kw_only=True):
     writes: int | None = None
     """Writes that were acknowledged before the heal. None if the workload has no operation that is known to write."""
     writes_during_faults: int | None = None
+    succeeded_after_crashes: int = 0
+    writes_after_crashes: int = 0
+    """Those that were acknowledged before the heal, while permanent crashes were the only faults."""
     failovers: int | None = None
     """How often another server took the lead. None if the bench has seen no leader that could be replaced."""
     leader_faults: int = 0
@@ -34,6 +38,8 @@ class Tested(msgspec.Struct, frozen=True, kw_only=True):
             succeeded_during_faults=self.succeeded_during_faults + other.succeeded_during_faults,
             writes=_sum(self.writes, other.writes),
             writes_during_faults=_sum(self.writes_during_faults, other.writes_during_faults),
+            succeeded_after_crashes=self.succeeded_after_crashes + other.succeeded_after_crashes,
+            writes_after_crashes=self.writes_after_crashes + other.writes_after_crashes,
             failovers=_sum(self.failovers, other.failovers),
             leader_faults=self.leader_faults + other.leader_faults,
             restarts=self.restarts + other.restarts,
@@ -54,6 +60,8 @@ class Tested(msgspec.Struct, frozen=True, kw_only=True):
             during = f"{counted(self.succeeded_during_faults, 'answer')} during faults"
         else:
             during = f"{counted(self.writes_during_faults, 'write')} during faults"
+        if more := self.succeeded_after_crashes if self.writes is None else self.writes_after_crashes:
+            during += f" ({more:,} more with only permanent crashes)"
         failovers = (
             counted(self.failovers, "failover") if self.failovers or (self.failovers == 0 and self.episodes) else ""
         )

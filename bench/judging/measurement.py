@@ -66,11 +66,15 @@ class Measurement:
     def tested(self) -> Tested:
         succeeded = [each for each in self.played.history.operations if each.outcome == "ok"]
         writes = self.writes
+        passing = ActiveTime((each for each in self.effective if each.family != "crash"), self.end)
+        succeeded_during, writes_during = passing.answers(succeeded), passing.answers(writes or ())
         return Tested(
             succeeded=len(succeeded),
-            succeeded_during_faults=self.active.answers(succeeded),
+            succeeded_during_faults=succeeded_during,
             writes=None if writes is None else sum((each.completed or 0) <= self.end for each in writes),
-            writes_during_faults=None if writes is None else self.active.answers(writes),
+            writes_during_faults=None if writes is None else writes_during,
+            succeeded_after_crashes=self.active.answers(succeeded) - succeeded_during,
+            writes_after_crashes=self.active.answers(writes or ()) - writes_during,
             failovers=self.leaders.failovers,
             leader_faults=len(self.on_leaders),
             restarts=sum(each.count for each in self.effective if each.family in KILLS and each.stopped is not None),

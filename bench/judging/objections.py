@@ -177,7 +177,8 @@ def no_fault_tested(run: Measurement) -> str:
 def no_chance_of_split_brain(run: Measurement) -> str:
     """Several servers were partitioned, and turned all clients away meanwhile."""
     could_split = "partition" in run.tested.episodes and run.test.servers > 1
-    if could_split and not run.tested.succeeded_during_faults and run.active.turns_away(run.operations):
+    has_served = run.tested.succeeded_during_faults or run.tested.succeeded_after_crashes
+    if could_split and not has_served and run.active.turns_away(run.operations):
         return NO_SPLIT_BRAIN.format(families=run.tested.families)
     return ""
 
