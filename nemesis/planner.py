@@ -14,13 +14,13 @@ from .combinations import combined
 from .demands import demands
 from .fault import ANY_CLASS, Fault
 from .long_faults import long_faults
-from .outages import MARGIN, Target, outages, slow_outages
+from .outages import MARGIN, QUICK, Target, outages, slow_outages
 from .outline import outline_of
 from .parameters import Parameters
 from .plan import Outline, Plan
 from .scenarios import scenarios
+from .schedule import OVERTIME, upgrades
 from .schedule import plan as schedule
-from .schedule import upgrades
 from .selection import NONE, SIMULATED, demanded, is_swarm, parse
 
 
@@ -48,6 +48,7 @@ def _drawn(test: Parameters, outline: Outline) -> Plan:
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
     target = Target(model, test.names, test.tells_roles, outline.scale)
     if not outline.scenarios:
+        faults += _last_partition(test, faults)
         return Plan(faults + _outages(test, outline, names, target, _next_unit(faults)), outline)
     random = stream(test.seed, "nemesis", "outages")
     further, traffic = scenarios((*names, *_demanded(test)), target, outline.scenarios, _next_unit(faults), random)
@@ -82,6 +83,21 @@ def _schedule(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
         swarm=is_swarm(test.faults),
         overtime=(outline.outages or 0) * MARGIN * outline.scale,
     )
+
+
+def _last_partition(test: Parameters, faults: Sequence[Fault]) -> tuple[Fault, ...]:
+    """A partition that leaves a majority, and outlasts a failover, at a time when all other faults are over.
+
+    Only a run comes to it whose clients were seldom served, because the others have used up their operations.
+    """
+    families = {fault.family for fault in faults}
+    if test.version < 5 or not test.model.last_partition or "partition" not in families:
+        return ()
+    failover = test.model.failover or QUICK
+    at = max(int(OVERTIME * test.expected), *(fault.begins for fault in faults if not fault.after_heal)) + failover // 2
+    # Where servers are gone for good, the others may have no majority without the leader.
+    shape = "link" if families & {"crash", "disk.loss"} else "isolate"
+    return (Fault(unit=_next_unit(faults), family="partition", on="primaries", shape=shape, at=at, lasts=failover),)
 
 
 def _demanded(test: Parameters) -> Collection[str]:

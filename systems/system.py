@@ -154,6 +154,8 @@ class FaultModel:
 
     `application` says that the servers are services that depend on each other, so that clients may not be served while
     one is away. Runs test their recovery, and some have a few long faults.
+
+    `last_partition` adds one partition by itself after the drawn faults, for a system that seldom serves under them.
     """
 
     groups: Mapping[str, Tolerance]
@@ -179,6 +181,7 @@ class FaultModel:
     traced: bool = False
     sockets: bool = False
     application: bool = False
+    last_partition: bool = False
 
     def __post_init__(self) -> None:
         """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""

@@ -82,6 +82,7 @@ system = System(
         spare_disk=spare_disk,
         excerpt=disk_of,
         leaders=True,
+        last_partition=True,
     ),
     workloads=("register", "kv"),
     servers=5,
