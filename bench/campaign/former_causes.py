@@ -1,13 +1,28 @@
 """Translates a cause into its former wording, so that the `known` causes of existing campaign files go on matching.
 
-If you reword the sentence of a bundled invariant, add a line here.
+If you reword the sentence of a bundled invariant, add a line to the first table here.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 _UNASKED: Final = ("which no client requested", "which nobody has asked for")
+
+_COMMANDS: Final = [(" … request …(?= but| which)", " ,"), (" … request …", ""), ("a no-op,?", "…")]
+
+SINCE_0_6: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
+    "chosen-by-majority": _COMMANDS,
+    "one-command": _COMMANDS,
+    "one-value": [*_COMMANDS, ("but … executed", "but another replica executed")],
+    "same-state": [
+        ("(after slot .*)the last reply to", r"\1last replies:"),
+        ("the last reply to ", ""),
+        ("number …", "Reply"),
+        ("missing", "…"),
+    ],
+}
+"""For each invariant, patterns of today's causes, each with its text in version 0.6."""
 
 REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     "accepted-first": [
@@ -89,11 +104,12 @@ REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     ],
     "siblings-stay": [("a value that it must keep: write number", "value")],
 }
-"""For each invariant, and for crashes, patterns of today's causes, each with its former text."""
+"""For each invariant, and for crashes, patterns of the causes of version 0.6, each with its former text."""
 
 
-def former_cause(cause: str) -> str:
-    """The cause as earlier versions worded it; the cause itself if its wording is unchanged."""
-    for pattern, former in REWORDED.get(cause.partition(":")[0], ()):
-        cause = re.sub(pattern, former, cause)
-    return cause
+def former_causes(cause: str) -> Iterator[str]:
+    """The cause as earlier versions worded it, the latest first; the cause itself where its wording is unchanged."""
+    for table in (SINCE_0_6, REWORDED):
+        for pattern, former in table.get(cause.partition(":")[0], ()):
+            cause = re.sub(pattern, former, cause)
+        yield cause

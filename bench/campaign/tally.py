@@ -19,7 +19,7 @@ from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted, variant
 
 from ..exits import INVALID
-from .former_causes import former_cause
+from .former_causes import former_causes
 from .row import INCONCLUSIVE, Arcs, Row
 
 GRADES: Final = ("valid", "invalid", "unknown", "inert", "vacuous", "crashed")
@@ -65,7 +65,7 @@ class Symptom(NamedTuple):
     def wordings(self) -> tuple["Symptom", ...]:
         """The symptom as this version and as earlier versions have stored it."""
         causes = (self.cause, self.formerly or self.cause)
-        return tuple(self._worded(each) for cause in causes for each in (cause, former_cause(cause), title(cause)))
+        return tuple(self._worded(each) for cause in causes for each in (cause, *former_causes(cause), title(cause)))
 
     def _worded(self, cause: str) -> "Symptom":
         return self._replace(cause=cause, formerly="")

@@ -5,12 +5,13 @@ relies on it before somebody else has heard of it.
 """
 
 from collections.abc import Mapping
-from typing import Any, ClassVar
+from typing import ClassVar
 
 import msgspec
 
 from ..key_value import Reply, Request
 from ..replicated import Data, Scalar
+from ..store_words import command_in_words, difference
 from ..system import Broken, Monitor
 from .messages import Accept, Accepted, Chosen, Heartbeat, Prepare, Promise
 from .messages import Snapshot as Snapshot
@@ -139,7 +140,8 @@ class ChosenByMajority:
         if known is None:  # who proposes has voted first
             known = Proposal(accept.command, {ballot.node})
         elif known.command != accept.command:
-            return Broken(f"{shown(ballot)} proposes {known.command} and {accept.command} in slot {slot}")
+            both = f"{command_in_words(known.command)} and {command_in_words(accept.command)}"
+            return Broken(f"{shown(ballot)} proposes {both} in slot {slot}")
         vote = replica.votes.get(slot)
         if vote is None or vote.ballot != ballot or node_id in known.voters:
             return state
@@ -192,11 +194,13 @@ class OneValue:
                 continue  # it came with a snapshot
             command = replica.chosen[slot]
             if commands.setdefault(slot, command) != command:
-                return Broken(
-                    f"in slot {slot}, {node_id} executes {command}, but another replica executed {commands[slot]}"
-                )
+                others = (name for name, upto in state.upto.items() if name != node_id and upto >= slot)
+                earlier = f"{next(others, 'another replica')} executed {command_in_words(commands[slot])}"
+                return Broken(f"in slot {slot}, {node_id} executes {command_in_words(command)}, but {earlier}")
             if isinstance(command, tuple) and command[1] not in state.requested:
-                return Broken(f"in slot {slot}, {node_id} executes {command}, which no client requested")
+                return Broken(
+                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, which no client requested"
+                )
         state.upto[node_id] = now
         return state
 
@@ -253,7 +257,7 @@ class SameState:
             return {**seen, slot: (dict(store.data), dict(store.replies))}
         if known == (store.data, store.replies):
             return state
-        what = different(store.data, known[0]) or f"last replies: {different(store.replies, known[1])}"
+        what = difference(store, *known)
         return Broken(f"after slot {slot}, {node_id} and another replica have different states: {what}")
 
 
@@ -271,11 +275,3 @@ def shown(ballot: Ballot) -> str:
     """The ballot in a few words: "ballot 3 of s1"."""
     again = f" (restarted {ballot.epoch}×)" if ballot.epoch else ""
     return f"ballot {ballot.number} of {ballot.node}{again}" if ballot.number else "no ballot"
-
-
-def different(mine: Mapping[Any, object], others: Mapping[Any, object]) -> str:
-    """The first difference between two tables, "" if there is none."""
-    for key in (*mine, *others):
-        if mine.get(key) != others.get(key):
-            return f"{key} is {mine.get(key)!r} here and {others.get(key)!r} there"
-    return ""

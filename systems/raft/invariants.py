@@ -14,6 +14,7 @@ import msgspec
 
 from ..key_value import Reply, Request
 from ..replicated import Data, Scalar
+from ..store_words import command_in_words, difference
 from ..system import Broken, Monitor
 from .messages import Appended, AppendEntries, Entry, InstallSnapshot, Outdated, RequestVote, Vote
 from .replica import RaftReplica
@@ -279,10 +280,12 @@ class OneCommand:
             command = log.entry(index).command
             if commands.setdefault(index, command) != command:
                 others = (name for name, upto in state.upto.items() if name != node_id and upto >= index)
-                other = next(others, "another server")
-                return Broken(f"at index {index}, {node_id} applies {command}, but {other} applied {commands[index]}")
+                earlier = f"{next(others, 'another server')} applied {command_in_words(commands[index])}"
+                return Broken(f"at index {index}, {node_id} applies {command_in_words(command)}, but {earlier}")
             if isinstance(command, tuple) and command[1] not in state.requested and command[2] not in CHANGES:
-                return Broken(f"at index {index}, {node_id} applies {command}, which no client requested")
+                return Broken(
+                    f"at index {index}, {node_id} applies {command_in_words(command)}, which no client requested"
+                )
         state.upto[node_id] = now
         return state
 
@@ -317,7 +320,7 @@ class SameState:
             return state
         if known.data == store.data and known.replies == store.replies and known.members == members:
             return state
-        what = different(store.data, known.data) or different(store.replies, known.replies) or f"members: {members}"
+        what = difference(store, known.data, known.replies) or f"members: ({', '.join(members)})"
         return Broken(f"after entry {index}, {node_id} and {known.server} have different states: {what}")
 
 
@@ -362,11 +365,3 @@ def forget(table: dict[Any, Any], first: object) -> None:
     if table and next(iter(table)) < first:
         for old in [key for key in table if key < first]:
             del table[old]
-
-
-def different(mine: Mapping[Any, object], others: Mapping[Any, object]) -> str:
-    """The first difference between two tables, "" if there is none."""
-    for key in (*mine, *others):
-        if mine.get(key) != others.get(key):
-            return f"{key} is {mine.get(key)!r} here and {others.get(key)!r} there"
-    return ""

@@ -33,7 +33,7 @@ def go_back(replica: PaxosReplica) -> None:
     ("change", "found"),
     [
         (change_value, "x is 2 here and 1 there"),
-        (change_reply, "last replies: c0 is Reply"),
+        (change_reply, "the last reply to c0 is number"),
         (go_back, "had executed slots up to"),
     ],
 )

@@ -43,7 +43,7 @@ def lose_entry(replica: RaftReplica) -> None:
     ("change", "found"),
     [
         (change_value, "x is 2 here and 1 there"),
-        (change_reply, "c0 is Reply"),
+        (change_reply, "the last reply to c0 is number"),
         (change_vote, "has voted for"),
         (skip_entry, "has applied 3 entries, but only 2 are committed"),
         (lose_entry, "lost an entry that it acknowledged in term 1: entry 2"),
