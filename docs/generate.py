@@ -150,7 +150,7 @@ def shapes() -> str:
 
 
 def names() -> str:
-    lists = {"teaching systems": catalogue.SYSTEMS, "workloads": catalogue.WORKLOADS}
+    lists = {"bundled systems": catalogue.SYSTEMS, "workloads": catalogue.WORKLOADS}
     return _table(("of", "names"), [(of, ", ".join(f"`{name}`" for name in each)) for of, each in lists.items()])
 
 

@@ -83,7 +83,8 @@ def _arrow(each: Dependency, places: dict[int, Point], height: int) -> Iterator[
     tx, ty = (ax + bx) / 4 + mx / 2 + out[0] * 8, (ay + by) / 4 + my / 2 + out[1] * 12
     anchor = "middle" if abs(out[0]) < 0.1 else "start" if out[0] > 0 else "end"
     kind = f'<tspan font-weight="700" fill="{RED}">{escape(each.kind)}</tspan> ' if each.kind else ""
-    yield f'<text text-anchor="{anchor}" dy=".35em" x="{tx:.0f}" y="{ty:.0f}">{kind}{escape(plain(each.why, 40))}</text>'
+    reason = escape(plain(each.why, 40))
+    yield f'<text text-anchor="{anchor}" dy=".35em" x="{tx:.0f}" y="{ty:.0f}">{kind}{reason}</text>'
 
 
 def _towards(begin: Point, end: Point, by: float) -> Point:

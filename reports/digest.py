@@ -1,7 +1,7 @@
 """The few lines that the terminal shows of one run by default: one counterexample, its story, and the verdict."""
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence, Set
 from typing import Final
 
 from .record import RunRecord
@@ -12,6 +12,8 @@ from .words import clipped, counted, plain
 PASS_ROWS: Final = 5
 FAILURE_ROWS: Final = 29
 """The rows of the screen for a run that passed, and for any other run. One more row says that it is running."""
+SHORT: Final = 5
+"""Evidence of so few lines is never cut."""
 
 Rows = Callable[[Line], int]
 """The number of rows that a line takes on the screen."""
@@ -64,35 +66,32 @@ def warning_lines(warnings: Sequence[str], room: int, rows: Rows) -> list[Line]:
 
 
 def counterexample(record: RunRecord, violation: Violation, room: int, rows: Rows) -> list[Line]:
-    """A violation with its evidence and its story, in at most `room` rows.
+    """A violation with its evidence and its story, in `room` rows if that is possible.
 
-    The evidence is cut first, then the notes of the story, then its earliest steps.
+    The evidence is cut from its start, and then the notes of the story go. The wrong answer, the operation that it
+    contradicts and the steps of the story always stay.
     """
     first, *evidence = violation_lines(violation)
     findings = [line for line in finding_lines(record) if violation.sentence not in line.text][:1]
-    place = list(place_lines(record))
+    beside = [*findings, *place_lines(record)]
     story = [Line(f"  {text}") for text in record.story.lines()] if record.story else []
-    count = len(record.story.sentences) if record.story else 0
-    steps, notes = story[:count], story[count:]
-
-    def choices() -> Iterator[list[Line]]:
-        for kept in range(min(len(evidence), room), -1, -1):
-            yield [first, *_last(evidence, kept, "line"), *findings, *place, *_story([*steps, *notes])]
-        for kept in range(count, -1, -1):
-            yield [first, *place, *_story(_last(steps, kept, "step"))]
-
-    shortest = [Line(clipped(first.text, 300), first.tone)]
-    return next((lines for lines in choices() if sum(map(rows, lines)) <= room), shortest)
+    steps = story[: len(record.story.sentences)] if record.story else []
+    spare = [place for place in range(len(evidence)) if place not in violation.crux] if len(evidence) > SHORT else []
+    for cut in range(max(0, len(spare) - room), len(spare) + 1):
+        lines = [first, *_without(evidence, set(spare[:cut])), *beside, *_story(story)]
+        if sum(map(rows, lines)) <= room:
+            return lines
+    return [first, *_without(evidence, set(spare)), *beside, *_story(steps)]
 
 
 def _story(lines: Sequence[Line]) -> list[Line]:
     return [Line(""), Line("How it came about:", "strong"), *lines] if lines else []
 
 
-def _last(lines: Sequence[Line], kept: int, noun: str) -> list[Line]:
-    """The last `kept` lines, after one that counts the others."""
-    cut = len(lines) - kept
-    return [Line(f"  … {counted(cut, f'earlier {noun}')} in the report", "dim"), *lines[cut:]] if cut else list(lines)
+def _without(lines: Sequence[Line], cut: Set[int]) -> list[Line]:
+    """The lines that are not cut, after one that counts the others."""
+    kept = [line for place, line in enumerate(lines) if place not in cut]
+    return [Line(f"  … {counted(len(cut), 'more line')} in the report", "dim"), *kept] if cut else kept
 
 
 def _more_warnings(count: int, noun: str) -> list[Line]:

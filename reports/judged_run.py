@@ -9,7 +9,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
 from .failure import failure_of
-from .record import RunRecord, Size
+from .record import Finding, RunRecord, Size
 from .server_record import ServerRecord
 from .violation import Violation, violation_of
 from .words import counted
@@ -40,6 +40,12 @@ class JudgedRun:
             return self.culprit.invoked if self.culprit.completed is None else self.culprit.completed
         failure = failure_of(self)
         return None if failure is None or failure.kind == "answer" else failure.time
+
+    @property
+    def earlier_sign(self) -> Finding | None:
+        """The first invariant that broke before the wrong answer."""
+        at = self.violated_at if self.culprit else None
+        return next((each for each in self.record.findings if at and each.time <= at and not each.is_check), None)
 
     @property
     def size(self) -> Size:

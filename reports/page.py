@@ -183,6 +183,8 @@ def _top(run: JudgedRun) -> dict[str, object]:
     values = {"violation": violation, "story": story, "picture": picture, "shown": shown, "around": nearby}
     return {
         **values,
+        "sign": run.earlier_sign,
+        "carried_on": run.record.carried_on,
         "story_clock": format_of(run.history, origin),
         "remark": "" if violation is None else _remark(run, violation, shown),
     }

@@ -90,7 +90,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     `waited` is for how long faults had to wait until clients were served again. `story` says what led to a violation,
     where that is known. `tested` is None in runs that were stored without it. `objection` is the grade that the run
     has even if every answer is right, with its reason. `assertions` are those that the servers wrote. `place`
-    says at which point of its work a server had to be stopped for the failure, if that is known.
+    says at which point of its work a server had to be stopped for the failure, if that is known. `carried_on` says
+    what came of the search for a wrong answer after a broken invariant, in a shrunk run.
     """
 
     grade: Grade
@@ -115,6 +116,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     objection: tuple[Grade, str] | None = None
     assertions: tuple[Assertion, ...] = ()
     place: str = ""
+    carried_on: str = ""
 
     @property
     def faults_begun(self) -> int:

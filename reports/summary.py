@@ -79,8 +79,11 @@ def details(
 
 
 def place_lines(record: "RunRecord") -> Iterator[Line]:
+    """What repeats have shown: the place of the failure, and whether an invariant leads to a wrong answer."""
     if record.place:
         yield Line(f"The place: {plain(record.place, 1_000)}.", "strong")
+    if record.carried_on:
+        yield Line(record.carried_on, "dim")
 
 
 def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:

@@ -37,6 +37,7 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     answered: str | None = None
     allowed: tuple[str, ...] = ()
     evidence: tuple[str, ...] = ()
+    crux: tuple[int, ...] = ()
 
     @property
     def title(self) -> str:
@@ -87,7 +88,10 @@ def _proven(verdict: Verdict, run: Graded) -> Violation:
     evidence = min(verdict.evidence, key=lambda each: each.culprit not in told)
     (words,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
     sentence, *lines = words.lines()
-    return _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
+    violation = _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
+    rows = enumerate(words.rows, len(lines) - bool(words.faults) - len(words.rows))
+    crux = tuple(place for place, row in rows if row.index in (violation.operation, violation.contradicts))
+    return msgspec.structs.replace(violation, crux=crux)
 
 
 def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violation:

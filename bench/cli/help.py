@@ -15,7 +15,8 @@ OF_TESTS: Final[Groups] = {
     "System": "--bug --servers --option --binary --upgrade --world --network --task-order",
     "Clients": "--workload --clients --keys --operations --rate --timeout",
     "Faults": "--faults --time --beyond-tolerance --disposable --planner",
-    "Checking": "--stop-on-violation --availability --check-time --memory --configurations --shrink --shrink-time",
+    "Checking": "--goal --stop-on-violation --availability --check-time --memory --configurations "
+    "--shrink --shrink-time",
     "Remote hosts": "--host --hosts --known-hosts --host-key-check --identity --remote-python",
     "Output": "--verbose --quiet --json --junit --markdown --coverage --runs-dir --pcap --keep-data",
 }

@@ -23,6 +23,7 @@ from ..driving.replay_command import replay_command
 from ..exits import INVALID
 from ..judging.stages import judging
 from ..run import Recording, RunResult, run
+from ..shrinking.carrying_on import carry_on
 from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
 from ..shrinking.search import renumbered, shrink
@@ -90,13 +91,14 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
         if not before.found_by:
             raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
         tell(before)
-        shrunk = shrink(before, tell=tell, processes=jobs())
-    smallest = before if shrunk.result is None else shrunk.result
+        failing, carried_on = carry_on(before)
+        shrunk = shrink(failing, tell=tell, processes=jobs())
+    smallest = failing if shrunk.result is None else shrunk.result
     if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
         smallest = renumbered(smallest)
     test = smallest.test
     where = place(runs_dir, CAMPAIGN, test)
-    again = Recording(smallest.plan, replay_command(where), shrunk.minimal)
+    again = Recording(smallest.plan, replay_command(where), shrunk.minimal, carried_on=carried_on)
     result = run_and_show(test, where, "running it again", budget=budget, recording=again, spare=2)
     link_latest(runs_dir, result.directory)
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])

@@ -6,8 +6,9 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from splitbrain.checkers.stats import ERRORS, commonest_errors
+from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.clients import client_names, renamed
-from splitbrain.reports.record import Crash, RunRecord
+from splitbrain.reports.record import Crash, Finding, RunRecord
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.sites import faults_at_place, place_sentence
 from splitbrain.systems.system import Deployment, System
@@ -38,7 +39,10 @@ def record_of(
     summary, effects = played.summary, played.effects
     objection = objection_to(measured)
     of_world = played.world.objection
-    observed = Observed(summary.findings, summary.liveness, summary.crashes, objection, of_world, interrupted)
+    findings = _counted_findings(measured, judged)
+    passed_over = [each for each in summary.findings if each not in findings]
+    warnings = (*(f"{each.title}, which --goal {test.goal} does not count" for each in passed_over), *warnings)
+    observed = Observed(findings, summary.liveness, summary.crashes, objection, of_world, interrupted)
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
     if of_world is not None and graded != of_world:
         warnings = (of_world[1], *warnings)
@@ -60,7 +64,7 @@ def record_of(
         healed_at=summary.healed_at,
         ended_at=summary.ended_at,
         effects=effects,
-        findings=summary.findings,
+        findings=findings,
         liveness=summary.liveness,
         event_log=played.world.trace.hash,
         clients=test.clients,
@@ -108,6 +112,15 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
         f"the fault model names the group {named}, but the servers are in {others}, so the faults allowed for that "
         "group are not injected; use the same name in both",
     )
+
+
+def _counted_findings(measured: Measurement, judged: Verdicts) -> tuple[Finding, ...]:
+    """In a search for wrong answers, a monitor's finding counts only as the earlier sign of one."""
+    findings = measured.played.summary.findings
+    if measured.test.goal == "all" or any(verdict.validity is Validity.INVALID for verdict in judged.verdicts):
+        return findings
+    monitors = {monitor.name for monitor in measured.system.monitors}
+    return tuple(each for each in findings if each.monitor not in monitors)
 
 
 def _passed(sentence: str, measured: Measurement, judged: Verdicts) -> str:

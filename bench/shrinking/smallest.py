@@ -21,12 +21,15 @@ from ..driving.preparation import resolve
 from ..driving.replay_command import replay_command
 from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
+from .carrying_on import carry_on
 from .search import shrink
 
 EVENTS_PER_SECOND: Final = 10_000
 """A run with more events for each second of the time limit is not shrunk: too few attempts would fit in."""
 OPERATIONS_PER_SECOND: Final = 50
 """The same for the operations of a costly run. Even etcd repeats a whole run of that size within the limit."""
+CARRYING_ON: Final = 0.3
+"""The share of the time in which a broken invariant may be carried on to a wrong answer."""
 HURRY: Final = 0.8
 """After this share of the time, the search only removes faults that are not needed."""
 
@@ -61,8 +64,9 @@ def keep_smallest(
     def has_used(share: float) -> bool:
         return processor_time() - processor_start > share * seconds or monotonic() - wall_start > share * wall_seconds
 
+    failing, carried_on = carry_on(result, over=lambda: has_used(CARRYING_ON))
     shrunk = shrink(
-        result,
+        failing,
         over=lambda: has_used(1),
         hurry=lambda: has_used(HURRY),
         tell=tell,
@@ -77,6 +81,7 @@ def keep_smallest(
         replay_command(where),
         shrunk.minimal,
         blamed=0 if result.plan.aim is None else len(result.plan.aim.blamed),
+        carried_on=carried_on,
     )
     has_time_for_trials = finished and monotonic() - wall_start < wall_seconds / 2
     small = run(test, where, recording=recording, trials=has_time_for_trials)

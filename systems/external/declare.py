@@ -58,7 +58,7 @@ def external(
         liveness: The time after the faults within which every client must be served again. None makes no such promise.
         failover: The longest time that the servers need to replace a leader that is down. It overrides the adapter's
             `failover`.
-        tempo: How many times longer the faults last than for the teaching systems, whose timers are fast.
+        tempo: How many times longer the faults last than for the bundled systems, whose timers are fast.
         servers: The default number of servers.
         defaults: Other defaults for `time` (30 s), `operations`, `rate` (300), `timeout` (2 s), `clients` (6) and
             `keys` (5). Times are nanoseconds.

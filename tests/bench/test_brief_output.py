@@ -98,7 +98,11 @@ def test_long_evidence_and_many_warnings_are_cut(printed, terminal):
     lines = lines_of(replace(results, record=record, violation=violation), None, [], [Line("Report: r")])
     assert sum(map(rows, lines)) <= 29
     text = "\n".join(line.text for line in lines)
-    assert re.search(r"… \d+ earlier lines in the report", text)
+    assert re.search(r"… \d+ more lines in the report", text)
+    wrong, contradicted = (results.violation.evidence[place] for place in reversed(violation.crux))
+    assert wrong.startswith("> ")
+    assert re.match(r"  c\d ", contradicted)
+    assert all(f"row {place}\n" in text for place in violation.crux)
     assert "9 warnings: see the report, or run with -v" in text
     assert results.record.story.lines()[0] in text
     passed = lines_of(replace(results, record=replace(record, grade="valid"), violation=None), None, [], [])

@@ -105,10 +105,10 @@ def test_lists_by_system(printed):
     assert "not listed by system" in printed(254, "list models raft")
 
 
-def test_teaching_systems_and_databases_are_apart(printed):
+def test_bundled_systems_and_databases_are_apart(printed):
     text = printed(0, "list systems")
     assert (
-        text.index("Teaching systems") < text.index("  kafka ") < text.index("Real databases") < text.index("  redis ")
+        text.index("Bundled systems") < text.index("  kafka ") < text.index("Real databases") < text.index("  redis ")
     )
 
 

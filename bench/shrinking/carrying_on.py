@@ -1,0 +1,74 @@
+"""Tries to carry a run on from a broken invariant to a wrong answer.
+
+A replica with a wrong value harms nobody until it leads. So the run is repeated with further faults after the break,
+which let other servers take over. Until the first of them, each repeat is the same run.
+"""
+
+from collections.abc import Callable, Sequence
+from random import Random
+from typing import Final
+
+from splitbrain.nemesis.draws import log_uniform
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.failure import failure_of, first_sign
+from splitbrain.reports.record import Finding
+from splitbrain.reports.words import counted
+from splitbrain.support.processor_time import processor_time
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.random_streams import stream
+
+from ..driving.preparation import families, prepare
+from ..run import Recording, RunResult, run
+
+REPEATS, SECONDS = 20, 3.0
+"""The limits of the search: whichever comes first. The seconds are processor time."""
+FAMILIES: Final[Sequence[Family]] = ("partition", "kill", "pause")
+
+
+def carry_on(result: RunResult, over: Callable[[], bool] = lambda: False) -> tuple[RunResult, str]:
+    """A repeat in which the broken invariant leads to a wrong answer, or else the run itself; and a sentence on that.
+
+    The sentence is "" if the run has failed in another way, or the user has chosen its steps or its faults.
+    """
+    sign, test = failure_of(result), result.test
+    if sign is None or sign.kind != "invariant" or not isinstance(sign.source, Finding):
+        return result, ""
+    prepared = prepare(test, result.plan)
+    is_chosen = test.requests or test.schedule or test.trace or test.stop_on_violation or prepared.workload.script
+    if is_chosen or all(monitor.name != sign.finder for monitor in prepared.system.monitors):
+        return result, ""
+    named = families(test, prepared.system, prepared.deployment, prepared.kind)
+    allowed = [family for family in FAMILIES if family in named]
+    if not allowed:
+        return result, "No client got a wrong answer. That may take partitions or kills, and this test has none."
+    random, deadline, repeats = stream(test.seed, "carrying on"), processor_time() + SECONDS, 0
+    while repeats < REPEATS and not (repeats and (over() or processor_time() > deadline)):
+        repeats += 1
+        repeat = run(test, recording=Recording(_with_further_faults(result.plan, sign.source, allowed, random), ""))
+        if repeat.grade == "interrupted" or repeat.interrupted:
+            raise KeyboardInterrupt
+        failure = failure_of(repeat)
+        if failure is not None and failure.kind == "answer" and sign.is_like(first_sign(repeat)):
+            return repeat, (
+                f"In the recorded run, the invariant {sign.finder} broke and no answer was wrong. "
+                "Further faults have carried it on to this wrong answer."
+            )
+    return result, (
+        f"No client got a wrong answer, nor in {counted(repeats, 'repeat')} with further faults (at most {SECONDS:g} s "
+        "of CPU time). To search for one, use --goal linearizable --until-failure."
+    )
+
+
+def _with_further_faults(plan: Plan, finding: Finding, allowed: Sequence[Family], random: Random) -> Plan:
+    """Up to four faults in a row. The first often comes at once, before the servers can repair the damage."""
+    at = finding.time
+    for _ in range(random.randint(1, 4)):
+        at += int(log_uniform(random, MILLISECOND / 10, SECOND / 2))
+        family, lasts = random.choice(allowed), int(log_uniform(random, SECOND / 5, SECOND))
+        on = random.choice(("primaries", "primaries", "minority", finding.node))
+        shape = random.choice(("isolate", "sides")) if family == "partition" else ""
+        plan = plan.with_fault(Fault(family=family, at=at, lasts=lasts, on=on, shape=shape))
+        at += int(lasts * random.random())
+    return plan

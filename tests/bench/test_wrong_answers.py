@@ -1,0 +1,67 @@
+"""A wrong answer comes before a broken invariant: it is searched for, and an invariant is carried on to it."""
+
+from math import inf
+
+import pytest
+from msgspec.structs import replace
+from seed_search import first, seeds
+
+from splitbrain import Test, run
+from splitbrain.bench.campaign.former_causes import former_causes
+from splitbrain.bench.shrinking import carrying_on
+from splitbrain.bench.shrinking.carrying_on import carry_on
+from splitbrain.errors import UsageError
+from splitbrain.reports.cause import alike
+from splitbrain.reports.failure import failure_of
+from splitbrain.systems.store_words import command_in_words
+
+
+@pytest.fixture(scope="module")
+def unseen():
+    """A run in which the primary answers too early, and no client notices."""
+    tests = seeds("primary_backup", bug="no-backup-ack", faults="kill,partition", operations=40)
+    return first(tests, lambda result: result.found_by == ("accepted-first",))
+
+
+def test_the_goal_passes_over_an_invariant_and_says_so(unseen):
+    result = run(replace(unseen.test, goal="linearizable"))
+    assert not result.found_by
+    assert result.record.event_log == unseen.record.event_log
+    assert "invariant accepted-first broken, which --goal linearizable does not count" in result.record.warnings
+    assert "--goal linearizable" in result.record.command
+
+
+def test_the_goal_keeps_the_invariant_as_the_sign_of_a_wrong_answer():
+    result = first(seeds("primary_backup", bug="no-backup-ack", goal="linearizable"), lambda each: each.found_by)
+    assert {"accepted-first", "linearizable"} <= set(result.found_by)
+
+
+@pytest.mark.parametrize("options", [{"goal": "views"}, {"goal": "linearizable", "stop_on_violation": True}])
+def test_a_goal_without_sense_is_refused(options):
+    with pytest.raises(UsageError, match="goal"):
+        Test("paxos", **options)
+
+
+def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives(unseen, monkeypatch):
+    monkeypatch.setattr(carrying_on, "SECONDS", inf)
+    carried, sentence = carry_on(unseen)
+    assert failure_of(carried).kind == "answer"
+    assert carried.record.findings[0] == unseen.record.findings[0]
+    assert "carried it on to this wrong answer" in sentence
+    assert not run(replace(carried.test, bug=None, plan=carried.plan)).found_by
+
+
+def test_a_search_in_vain_says_how_far_it_went():
+    harmless = first(seeds("sharded", bug="never-deletes"), lambda result: result.found_by == ("deleted",))
+    carried, sentence = carry_on(harmless, over=lambda: True)
+    assert carried is harmless
+    assert sentence.startswith("No client got a wrong answer, nor in 1 repeat with further faults (at most 3 s")
+
+
+@pytest.mark.parametrize("one", [None, ("c3", 62, "read", "x", None, None)])
+@pytest.mark.parametrize("other", [None, ("c1", 7, "cas", "y", 4, None)])
+def test_an_invariant_in_words_is_still_known_by_its_tuples(one, other):
+    today = f"in slot 5, s3 executes {command_in_words(one)}, but s2 executed {command_in_words(other)}"
+    released = f"in slot 5, s3 executes {one}, but another replica executed {other}"
+    assert "None" not in today
+    assert f"one-value: {alike(released)}" in former_causes(f"one-value: {alike(today)}")
