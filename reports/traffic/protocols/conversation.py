@@ -1,0 +1,57 @@
+"""Recognizes the protocol of a connection by its first bytes, and decodes it for as long as that works."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from .http import Http
+from .messages import Decoder, Reply, Request, UndecodableError
+from .mysql import Mysql
+from .postgres import Postgres
+from .redis import Redis
+
+DECODERS: Final = (Http, Postgres, Mysql, Redis)
+LONGEST_OPENING: Final = 16
+"""The number of first bytes that are enough to recognize each protocol."""
+
+
+class Conversation:
+    """One connection, recorded or live. It must be fed from its first byte, in the order of sending.
+
+    `is_opaque` says that its bytes are not decoded any more. The messages before that stay valid.
+    """
+
+    def __init__(self) -> None:
+        self.is_opaque = False
+        self._decoder: Decoder | None = None
+        self._opening = b""
+        self._client_opens: bool | None = None
+
+    def feed(self, data: bytes, *, from_client: bool) -> list[Request | Reply]:
+        """The messages that these bytes complete. No bytes make it raise an exception."""
+        messages: list[Request | Reply] = []
+        if data and not self.is_opaque:
+            try:
+                messages.extend(self._decoded(data, from_client))  # keeps those before an error
+            except ValueError:
+                self.is_opaque = True
+        return messages
+
+    def _decoded(self, data: bytes, from_client: bool) -> Iterator[Request | Reply]:
+        if self._decoder is None:
+            if self._client_opens not in (None, from_client):
+                raise UndecodableError("an answer to an unknown opening")
+            self._client_opens = from_client
+            data = self._opening = self._opening + data
+            self._decoder = _decoder_of(data, from_client)
+        if self._decoder is not None:
+            yield from self._decoder.requests(data) if from_client else self._decoder.replies(data)
+
+
+def _decoder_of(opening: bytes, from_client: bool) -> Decoder | None:
+    """None if more bytes are needed."""
+    for decoder in DECODERS:
+        if from_client == decoder.CLIENT_OPENS and decoder.OPENING.match(opening):
+            return decoder()
+    if len(opening) >= LONGEST_OPENING:
+        raise UndecodableError("an unknown protocol")
+    return None

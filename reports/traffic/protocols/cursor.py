@@ -1,0 +1,39 @@
+"""Reads the fields of a binary message one after the other."""
+
+from typing import Literal
+
+from .messages import UndecodableError
+
+
+class TooShortError(UndecodableError):
+    """The data ends within a field."""
+
+
+class Cursor:
+    """`place` is the number of bytes that have been read."""
+
+    def __init__(self, data: bytes | bytearray, order: Literal["big", "little"] = "big") -> None:
+        self.place = 0
+        self._data = data
+        self._order = order
+
+    def take(self, size: int) -> bytes:
+        if size < 0:
+            raise UndecodableError("a negative length")
+        if self.place + size > len(self._data):
+            raise TooShortError
+        self.place += size
+        return bytes(self._data[self.place - size : self.place])
+
+    def number(self, size: int, *, signed: bool = False) -> int:
+        return int.from_bytes(self.take(size), self._order, signed=signed)
+
+    def until(self, end: bytes = b"\0") -> bytes:
+        """The bytes before `end`, which is read too."""
+        found = self._data.find(end, self.place)
+        if found < 0:
+            raise TooShortError
+        return self.take(found + len(end) - self.place)[: -len(end)]
+
+    def rest(self) -> bytes:
+        return self.take(len(self._data) - self.place)

@@ -1,0 +1,99 @@
+"""Decodes HTTP/1 with h11."""
+
+import re
+import zlib
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import Final
+
+import h11
+
+from .messages import Reply, Request, UndecodableError, text_of
+
+LONGEST_BODY: Final = 1 << 20
+"""The bytes that are kept of a body."""
+
+_ROUTINE: Final = re.compile(
+    rb"host|user-agent|accept.*|content-.*|connection|keep-alive|transfer-encoding|te|expect|date|sec-.*"
+    rb"|x-forwarded-.*|x-real-ip|.*(auth|cookie|secret|password|api-?key|(access|csrf|security)-?token).*"
+)
+"""Headers that say nothing of one request, or are secret. Others are shown, such as Idempotency-Key and If-Match."""
+
+
+class Http:
+    CLIENT_OPENS: Final = True
+    OPENING: Final = re.compile(rb"(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (/|\*|http:)")
+
+    def __init__(self) -> None:
+        self._methods: deque[bytes] = deque()
+        self._requests = _Direction(lambda: h11.Connection(h11.SERVER))
+        self._replies = _Direction(self._waiting_client)
+
+    def requests(self, data: bytes) -> Iterator[Request]:
+        for head, body, is_whole in self._requests.feed(data):
+            if is_whole and isinstance(head, h11.Request):
+                self._methods.append(head.method)
+                headers = [b"%b: %b" % each for each in head.headers if not _ROUTINE.fullmatch(each[0])]
+                parameters = map(text_of, filter(None, (*headers, body)))
+                yield Request("http", text_of(b"%b %b" % (head.method, head.target)), tuple(parameters))
+
+    def replies(self, data: bytes) -> Iterator[Reply]:
+        """A body without a length ends with the connection, so each part of a reply is reported."""
+        for head, body, is_whole in self._replies.feed(data):
+            if not self._methods or not isinstance(head, h11.Response):
+                raise UndecodableError("an answer before the end of its request")
+            if is_whole:
+                self._methods.popleft()
+            lines = tuple((text_of(line),) for line in body.splitlines() if line.strip())
+            yield Reply(str(head.status_code), lines, is_error=head.status_code >= 400, is_partial=not is_whole)
+
+    def _waiting_client(self) -> h11.Connection:
+        """h11 must know the method, because the answer to HEAD has a length and no body."""
+        client = h11.Connection(h11.CLIENT)
+        client.send(h11.Request(method=next(iter(self._methods), b"GET"), target="/", headers=[("Host", "server")]))
+        return client
+
+
+class _Direction:
+    """Each message gets a new parser, because one of h11 would wait for its own side to speak in between."""
+
+    def __init__(self, new_parser: Callable[[], h11.Connection]) -> None:
+        self._new_parser = new_parser
+        self._parser: h11.Connection | None = None
+        self._head: h11.Request | h11.Response | None = None
+        self._body = b""
+
+    def feed(self, data: bytes) -> Iterator[tuple[h11.Request | h11.Response, bytes, bool]]:
+        """The head and the body of each message that the bytes add to, and whether it is whole."""
+        while data:
+            parser = self._parser = self._parser or self._new_parser()
+            parser.receive_data(data)
+            is_whole = self._read(parser)
+            if self._head is not None:
+                yield self._head, _unpacked(self._head, self._body), is_whole
+            if not is_whole:
+                return
+            data, _ = parser.trailing_data
+            self._parser, self._head, self._body = None, None, b""
+
+    def _read(self, parser: h11.Connection) -> bool:
+        """Take all events. Returns whether the message has ended."""
+        try:
+            while isinstance(event := parser.next_event(), h11.Event):
+                if isinstance(event, h11.Request | h11.Response):
+                    self._head = event
+                elif isinstance(event, h11.Data):
+                    self._body += event.data[: LONGEST_BODY - len(self._body)]
+                elif isinstance(event, h11.EndOfMessage):
+                    return True
+        except h11.ProtocolError as error:
+            raise UndecodableError(str(error)) from None
+        return False
+
+
+def _unpacked(head: h11.Request | h11.Response, body: bytes) -> bytes:
+    if dict(head.headers).get(b"content-encoding") in (b"gzip", b"deflate"):
+        with suppress(zlib.error):
+            return zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(body, LONGEST_BODY)  # 32: either header
+    return body

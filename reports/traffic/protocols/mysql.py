@@ -1,0 +1,204 @@
+"""Decodes the protocol of MySQL and MariaDB, with simple and prepared statements."""
+
+import re
+from collections import deque
+from collections.abc import Generator, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final, TypeAlias, TypeVar
+
+from .cursor import Cursor
+from .messages import Reply, Request, Row, UndecodableError, handshake, text_of
+from .mysql_values import Column, binary_row, column, length, nulls, parameter_types, text_row
+from .statements import statement
+
+T = TypeVar("T")
+_Reader: TypeAlias = Generator[None, bytes, T]
+"""Is sent the packets of one response, and returns what they say."""
+
+# Capabilities. Those of MariaDB begin at bit 32.
+_COMPRESS, _TLS, _NO_EOF, _ZSTD, _ATTRIBUTES, _CACHED_COLUMNS = (1 << bit for bit in (5, 11, 24, 26, 27, 36))
+# Commands
+_QUIT, _QUERY, _PREPARE, _EXECUTE, _LONG_DATA, _CLOSE = 0x01, 0x03, 0x16, 0x17, 0x18, 0x19
+_HANDSHAKES: Final = {0x02: "use", 0x0E: "ping", 0x1A: "reset", 0x1B: "set option", 0x1F: "reset"}
+# The first bytes of responses, and the flags of their status
+_OK, _END, _ERROR, _PROGRESS = b"\0", b"\xfe", b"\xff", b"\xff\xff\xff"
+_IN_TRANSACTION, _MORE_RESULTS = 1, 8
+_LONGEST: Final = 0xFFFFFF
+
+
+@dataclass
+class _Statement:
+    """A later use may leave out the `types` of the parameters, and its result the `columns`."""
+
+    sql: str
+    parameters: int = 0
+    types: Sequence[Column] = ()
+    columns: Sequence[Column] = ()
+    long_data: dict[int, bytes] = field(default_factory=dict)
+
+
+class Mysql:
+    CLIENT_OPENS: Final = False
+    OPENING: Final = re.compile(rb"..\0\0\x0a\d+\.\d", re.DOTALL)
+
+    def __init__(self) -> None:
+        self._from_client, self._from_server = bytearray(), bytearray()
+        self._capabilities = 0
+        self._is_greeted = self._has_logged_in = False
+        self._statements: dict[int, _Statement] = {}
+        self._readers: deque[_Reader[Reply]] = deque()
+        self._status = 0
+
+    def requests(self, data: bytes) -> Iterator[Request]:
+        self._from_client += data
+        for number, packet in _packets(self._from_client):
+            if not self._has_logged_in:
+                yield self._log_in(packet)
+            elif number == 0:  # Others go on with a login.
+                yield from self._command(Cursor(packet, "little"))
+
+    def replies(self, data: bytes) -> Iterator[Reply]:
+        self._from_server += data
+        for _, packet in _packets(self._from_server):
+            if not self._is_greeted:
+                self._greet(Cursor(packet, "little"))
+            elif not self._readers:
+                raise UndecodableError("a response without a command")
+            elif not packet.startswith(_PROGRESS):
+                try:
+                    self._readers[0].send(packet)
+                except StopIteration as done:
+                    self._readers.popleft()
+                    yield replace(done.value, in_transaction=bool(self._status & _IN_TRANSACTION))
+
+    def _greet(self, body: Cursor) -> None:
+        _version, fields = body.until(), body.take(31)
+        self._capabilities = int.from_bytes(fields[13:15] + fields[18:20] + fields[27:31], "little")
+        self._is_greeted = True
+
+    def _log_in(self, packet: bytes) -> Request:
+        self._capabilities &= int.from_bytes(packet[:4] + packet[28:32], "little")
+        if self._capabilities & (_TLS | _COMPRESS | _ZSTD):
+            raise UndecodableError("the connection is encrypted or compressed")
+        self._has_logged_in = True
+        self._await(self._acceptance((_OK, _ERROR)))
+        return handshake("sql", "log in")
+
+    def _command(self, body: Cursor) -> Iterator[Request]:
+        command = body.number(1)
+        if command == _QUERY:
+            if self._capabilities & _ATTRIBUTES:
+                count, _sets = length(body), length(body)
+                self._parameters(body, _Statement(""), count)
+            sql = text_of(body.rest())
+            self._await(self._results(_Statement(sql), is_binary=False))
+            yield statement(sql)
+        elif command == _PREPARE:
+            sql = text_of(body.rest())
+            prepared = self._statements[-1] = _Statement(sql, sql.count("?"))  # MariaDB lets a client use -1 at once.
+            self._await(self._preparation(prepared))
+            yield handshake("sql", f"prepare {sql}")
+        elif command == _EXECUTE:
+            prepared, flags, _iterations = self._prepared(body), body.number(1), body.take(4)
+            has_count = self._capabilities & _ATTRIBUTES and (prepared.parameters or flags & 8)
+            parameters = self._parameters(body, prepared, length(body) if has_count else prepared.parameters)
+            self._await(self._results(prepared, is_binary=True))
+            yield statement(prepared.sql, parameters)
+        elif command == _LONG_DATA:
+            parts, place = self._prepared(body).long_data, body.number(2)
+            parts[place] = parts.get(place, b"") + body.rest()
+        elif command in _HANDSHAKES:
+            self._await(self._acceptance((_OK, _END, _ERROR)))
+            yield handshake("sql", _HANDSHAKES[command])
+        elif command not in (_QUIT, _CLOSE):
+            raise UndecodableError("an unknown command")
+
+    def _prepared(self, body: Cursor) -> _Statement:
+        if (found := self._statements.get(body.number(4, signed=True))) is None:
+            raise UndecodableError("an unknown statement")
+        return found
+
+    def _parameters(self, body: Cursor, prepared: _Statement, count: int) -> Row:
+        if not count:
+            return ()
+        given = nulls(body, count) | {place: text_of(data) for place, data in prepared.long_data.items()}
+        prepared.long_data.clear()
+        if body.number(1):
+            prepared.types = parameter_types(body, count, has_names=bool(self._capabilities & _ATTRIBUTES))
+        return binary_row(body, prepared.types, given)
+
+    def _await(self, reader: _Reader[Reply]) -> None:
+        next(reader)
+        self._readers.append(reader)
+
+    def _acceptance(self, ends: tuple[bytes, ...]) -> _Reader[Reply]:
+        while not (packet := (yield)).startswith(ends):
+            pass
+        return _error(packet) if packet.startswith(_ERROR) else Reply("OK")
+
+    def _preparation(self, prepared: _Statement) -> _Reader[Reply]:
+        if (packet := (yield)).startswith(_ERROR):
+            return _error(packet)
+        body = Cursor(packet[1:], "little")
+        number, columns, prepared.parameters = body.number(4, signed=True), body.number(2), body.number(2)
+        self._statements[number] = prepared
+        if prepared.parameters:
+            yield from self._columns(prepared.parameters)
+        if columns:
+            prepared.columns = yield from self._columns(columns)
+        return Reply("OK")
+
+    def _results(self, asked: _Statement, *, is_binary: bool) -> _Reader[Reply]:
+        """A procedure or a list of statements has several results. They make one reply."""
+        reply = yield from self._result(asked, is_binary)
+        while self._status & _MORE_RESULTS and not reply.is_error:
+            more = yield from self._result(asked, is_binary)
+            reply = replace(more, rows=reply.rows + more.rows, columns=reply.columns or more.columns)
+        return reply
+
+    def _result(self, asked: _Statement, is_binary: bool) -> _Reader[Reply]:
+        if (packet := (yield)).startswith((_OK, _ERROR)):
+            return _error(packet) if packet.startswith(_ERROR) else Reply(self._ok(packet))
+        body = Cursor(packet, "little")
+        count = length(body)
+        is_cached = self._capabilities & _CACHED_COLUMNS and not body.number(1)
+        asked.columns = (yield from self._columns(0 if is_cached else count)) or asked.columns
+        rows = []
+        while not (packet := (yield)).startswith((_END, _ERROR)):
+            body = Cursor(packet[1:] if is_binary else packet, "little")
+            rows.append(binary_row(body, asked.columns, nulls(body, count, 2)) if is_binary else text_row(body, count))
+        if packet.startswith(_ERROR):
+            return _error(packet)
+        if self._capabilities & _NO_EOF:
+            self._ok(packet)
+        else:
+            self._status = int.from_bytes(packet[3:5], "little")
+        return Reply(rows=tuple(rows), columns=tuple(each.name for each in asked.columns))
+
+    def _columns(self, count: int) -> _Reader[list[Column]]:
+        columns: list[Column] = []
+        while len(columns) < count:
+            columns.append(column((yield)))
+        if not self._capabilities & _NO_EOF:
+            yield
+        return columns
+
+    def _ok(self, packet: bytes) -> str:
+        body = Cursor(packet[1:], "little")
+        affected, new_id, self._status = length(body), length(body), body.number(2)
+        return f"OK, {affected} affected" + f", id {new_id}" * bool(new_id)
+
+
+def _error(packet: bytes) -> Reply:
+    message = packet[9:] if packet[3:4] == b"#" else packet[3:]
+    return Reply(f"ERROR {int.from_bytes(packet[1:3], 'little')}: {text_of(message)}", is_error=True)
+
+
+def _packets(buffer: bytearray) -> Iterator[tuple[int, bytes]]:
+    """Takes the whole packets out of the buffer, each with its number within its command."""
+    while len(buffer) >= 4 + (size := int.from_bytes(buffer[:3], "little")):
+        if size == _LONGEST:
+            raise UndecodableError("a message of 16 MB or more")
+        number, packet = buffer[3], bytes(buffer[4 : 4 + size])
+        del buffer[: 4 + size]
+        yield number, packet

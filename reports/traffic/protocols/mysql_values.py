@@ -1,0 +1,91 @@
+"""Reads the columns, parameters and rows of MySQL's protocol, and shows their values as text."""
+
+import struct
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from .cursor import Cursor
+from .messages import Cell, Row, UndecodableError, text_of
+
+_INTEGERS: Final = {1: 1, 2: 2, 3: 4, 8: 8, 9: 4, 13: 2}
+"""The size of each type of integers."""
+_FLOAT, _DOUBLE, _NULL, _TIMESTAMP, _DATE, _TIME, _DATETIME = 4, 5, 6, 7, 10, 11, 12
+
+
+class Column(NamedTuple):
+    """A column of a result, or a parameter."""
+
+    name: str
+    type: int
+    is_unsigned: bool
+
+
+def length(body: Cursor) -> int:
+    """A number in as many bytes as it needs."""
+    if (number := _length_or_null(body)) is None:
+        raise UndecodableError("NULL in place of a number")
+    return number
+
+
+def column(packet: bytes) -> Column:
+    """The type is read from the end, because MariaDB may add a field after the names."""
+    body = Cursor(packet, "little")
+    *_, name, _original = (_string(body) for _ in range(6))
+    return Column(text_of(name), packet[-6], bool(packet[-5] & 0x20))
+
+
+def parameter_types(body: Cursor, count: int, *, has_names: bool) -> list[Column]:
+    """The types that a client gives to its parameters."""
+    fields = ((body.number(1), body.number(1), _string(body) if has_names else b"") for _ in range(count))
+    return [Column(text_of(name), type_, bool(flags & 0x80)) for type_, flags, name in fields]
+
+
+def nulls(body: Cursor, count: int, unused_bits: int = 0) -> dict[int, Cell]:
+    """The values that a map of bits marks as NULL, by their places."""
+    bits = body.number((count + unused_bits + 7) // 8) >> unused_bits
+    return {place: None for place in range(count) if bits >> place & 1}
+
+
+def text_row(body: Cursor, count: int) -> Row:
+    """A row of a simple statement."""
+    sizes = (_length_or_null(body) for _ in range(count))
+    return tuple(None if size is None else text_of(body.take(size)) for size in sizes)
+
+
+def binary_row(body: Cursor, columns: Sequence[Column], given: Mapping[int, Cell]) -> Row:
+    """The parameters or a row of a prepared statement. The body lacks the values that are `given`."""
+    return tuple(given[place] if place in given else _binary(body, each) for place, each in enumerate(columns))
+
+
+def _binary(body: Cursor, column: Column) -> Cell:
+    if column.type in _INTEGERS:
+        return str(body.number(_INTEGERS[column.type], signed=not column.is_unsigned))
+    if column.type == _FLOAT:
+        return f"{struct.unpack('<f', body.take(4))[0]:.7g}"
+    if column.type == _DOUBLE:
+        return str(struct.unpack("<d", body.take(8))[0])
+    if column.type == _NULL:
+        return None
+    data = _string(body)
+    padded = data.ljust(12, b"\0")  # A time leaves out the zeros at its end.
+    if column.type == _TIME:
+        is_negative, days, hours, *rest = struct.unpack_from("<?IBBBI", padded)
+        return ("-" if is_negative else "") + _clock(24 * days + hours, *rest)
+    if column.type in (_DATE, _DATETIME, _TIMESTAMP):
+        year, month, day, *time = struct.unpack_from("<HBBBBBI", padded)
+        return f"{year:04}-{month:02}-{day:02}" + f" {_clock(*time)}" * (column.type != _DATE)
+    return text_of(data)
+
+
+def _clock(hours: int, minutes: int, seconds: int, microseconds: int) -> str:
+    return f"{hours:02}:{minutes:02}:{seconds:02}" + f".{microseconds:06}" * bool(microseconds)
+
+
+def _string(body: Cursor) -> bytes:
+    return body.take(length(body))
+
+
+def _length_or_null(body: Cursor) -> int | None:
+    first = body.number(1)
+    size = {0xFC: 2, 0xFD: 3, 0xFE: 8}.get(first)
+    return None if first == 0xFB else first if size is None else body.number(size)

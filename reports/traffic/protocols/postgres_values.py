@@ -1,0 +1,65 @@
+"""Shows the binary values of PostgreSQL as the server would in text. Unknown types keep their bytes."""
+
+import struct
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from datetime import datetime, timedelta
+from decimal import Decimal
+from math import prod
+from typing import Final
+from uuid import UUID
+
+from .cursor import Cursor
+from .messages import text_of
+
+_EPOCH: Final = datetime(2000, 1, 1)
+
+
+def field(body: Cursor) -> bytes | None:
+    """A value after its length; None for NULL."""
+    size = body.number(4, signed=True)
+    return None if size == -1 else body.take(size)
+
+
+def binary(data: bytes, type_: int) -> str:
+    """The value of the type with this number."""
+    with suppress(ValueError, ArithmeticError, struct.error):
+        return str(_array(data) if type_ in _ARRAYS else _SCALARS.get(type_, text_of)(data))
+    return text_of(data)
+
+
+def _integer(data: bytes) -> int:
+    return int.from_bytes(data, signed=True)
+
+
+def _numeric(data: bytes) -> str:
+    """Its digits have the base 10,000, and `weight` is the power of the first."""
+    count, weight, sign, scale = struct.unpack_from("!HhHH", data)
+    if sign not in (0, 0x4000):
+        return {0xD000: "Infinity", 0xF000: "-Infinity"}.get(sign, "NaN")
+    digits = "".join(f"{digit:04}" for digit in struct.unpack_from(f"!{count}H", data, 8))
+    number = Decimal(f"{'-' * bool(sign)}0{digits}E{4 * (weight + 1 - count)}")
+    return f"{number:.{scale}f}"
+
+
+def _array(data: bytes) -> str:
+    body = Cursor(data)
+    dimensions, _has_null, type_ = (body.number(4) for _ in range(3))
+    lengths = [body.number(4) for _ in range(2 * dimensions)][::2]  # Each is followed by its lowest index.
+    elements = [field(body) for _ in range(prod(lengths) if lengths else 0)]
+    texts = ("NULL" if each is None else str(_SCALARS.get(type_, text_of)(each)) for each in elements)
+    return f"{{{','.join(texts)}}}"
+
+
+_SCALARS: Final[Mapping[int, Callable[[bytes], object]]] = {
+    16: lambda data: "t" if any(data) else "f",
+    **dict.fromkeys((20, 21, 23, 26), _integer),
+    700: lambda data: f"{struct.unpack('!f', data)[0]:.7g}",
+    701: lambda data: struct.unpack("!d", data)[0],
+    1082: lambda data: (_EPOCH + timedelta(days=_integer(data))).date(),
+    **dict.fromkeys((1114, 1184), lambda data: _EPOCH + timedelta(microseconds=_integer(data))),
+    1700: _numeric,
+    2950: lambda data: UUID(bytes=data),
+    3802: lambda data: text_of(data[1:]),  # jsonb, after its version
+}
+_ARRAYS: Final = (1000, 1005, 1007, 1009, 1015, 1016, 1021, 1022, 1231, 2951)
