@@ -3,24 +3,25 @@
 docs/generate.py copies them into the manual.
 """
 
-from collections.abc import Mapping
+import re
+from collections.abc import Collection, Mapping
 from typing import Final
 
 MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     "stale read": (
         "A read returned an old value, although a newer write had been acknowledged before the read began.",
-        "reads answered by a replica that lags behind or has lost data, "
-        "or by an old leader that does not know it was replaced",
+        "a read at a replica that lags behind, a read at an old leader that does not know it was replaced, "
+        "an answer before the change is on disk or on a majority, or a recovery that drops the change",
     ),
     "lost write": (
         "A write that was acknowledged or read is gone: the last read misses it, or later writes "
         "build on the value before it.",
         "an answer before the change is on disk or on a majority, a new leader that lacks the change, "
-        "or a recovery that drops it",
+        "or a recovery that drops the change",
     ),
     "stale read or lost write": (
         "A read misses an acknowledged change. The run was stopped before later reads could show whether it is gone.",
-        "a cache or a replica that lags behind, or an answer before the change is on disk or on a majority",
+        "a cache, a replica that lags behind, or an answer before the change is on disk or on a majority",
     ),
     "value nobody wrote": (
         "A value was found that no operation of the history writes.",
@@ -119,7 +120,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "token not greater than before": (
         "A fencing token is no greater than one that was given out earlier.",
-        "tokens counted from the start again after a restart or a change of leader",
+        "tokens counted from the start again after a restart, or tokens that a new leader does not know",
     ),
     "acquired twice": (
         "A client was given a lock that it held already.",
@@ -131,7 +132,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "lost element": (
         "An element that had been added is missing, and nobody finds it afterwards.",
-        "an answer before the element is on disk or on a majority, followed by a kill or a change of leader",
+        "an answer before the element is on disk or on a majority, followed by a kill or a failover",
     ),
     "element nobody added": (
         "An element was found that no client added.",
@@ -251,16 +252,22 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
 """The same for those of transactions, of which docs/reference/models.md has a table."""
 
 
-def about(anomaly: str) -> str:
+def about(anomaly: str, absent: Collection[str] = ()) -> str:
     """The meaning of the name and its usual causes, in a line; "" for a name that a user's model gave."""
-    return f"{_entry(anomaly)[0]} {usual_causes(anomaly)}".strip()
+    return f"{_entry(anomaly)[0]} {usual_causes(anomaly, absent)}".strip()
 
 
-def usual_causes(anomaly: str) -> str:
-    """The usual causes in a sentence. A pattern without a name has none, and gets advice instead."""
+def usual_causes(anomaly: str, absent: Collection[str] = ()) -> str:
+    """The usual causes in a sentence. A pattern without a name has none, and gets advice instead.
+
+    A cause is left out if it speaks of something that was `absent` in the run, such as a restart.
+    """
     causes = _entry(anomaly)[1]
     if anomaly in ("not linearizable", "no order"):
         return f"{causes.capitalize()}."
+    if any(thing in causes for thing in absent):
+        possible = [each for each in re.split(", (?:or )?", causes) if not any(thing in each for thing in absent)]
+        causes = ", or ".join(possible)
     return causes and f"Usual causes: {causes}."
 
 

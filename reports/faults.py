@@ -1,9 +1,9 @@
 """The intervals in which faults were active, from the history."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, TypeVar
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.fault import BETWEEN_WRITES, NO_TARGET
@@ -57,6 +57,9 @@ class Span:
     detail: str
 
 
+S = TypeVar("S", bound=Span)
+
+
 def spans(events: Iterable[NemesisEvent]) -> tuple[Span, ...]:
     """Every fault that began, in the order of beginning: a `heal` ends whatever is still active, except a `crash`."""
     begun: list[NemesisEvent] = []
@@ -77,7 +80,7 @@ def spans(events: Iterable[NemesisEvent]) -> tuple[Span, ...]:
     )
 
 
-def active(faults: Iterable[Span], first: int, last: int) -> tuple[Span, ...]:
+def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
     """The faults that were active at some time between `first` and `last`, both included, and had targets."""
     hits = (fault for fault in faults if not fault.detail.startswith(NO_TARGET))
     return tuple(fault for fault in hits if fault.start <= last and (fault.stop is None or fault.stop >= first))
@@ -97,24 +100,31 @@ def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
     return f"{plain(faults[0].family)}{targets and f' on {targets}'}, {len(faults)} times ({times})"
 
 
-def fault_sentence(family: str, targets: str) -> str:
-    """A fault as a sentence, such as `The network splits: s1 | s2 s3`."""
+def fault_sentence(
+    family: str, targets: str, *, roles: Mapping[str, str] | None = None, place: str = "", losses: str | None = None
+) -> str:
+    """A fault as a sentence, such as `The network splits: s1 | s2 s3`.
+
+    Stopped servers get their `roles`, and the `place` in their work. `losses` replaces the files that `targets` names.
+    """
     if targets.startswith(NO_TARGET):
         return f"The fault {plain(family)} finds {NO_TARGET}"
     if lost := LOST_CHANGES.search(targets):
-        killed = fault_sentence(family, targets[: lost.start()])
-        if " " in targets[: lost.start()].partition(f" {BETWEEN_WRITES}")[0]:
-            return f"{killed}, and their disks lose unsynced changes of {plain(lost[1], 240)}"
-        return f"{killed}, and the disk loses unsynced changes of {plain(lost[1], 240)}"
+        killed = fault_sentence(family, targets[: lost.start()], roles=roles, place=place)
+        are_many = " " in targets[: lost.start()].partition(f" {BETWEEN_WRITES}")[0]
+        disks, files = "their disks lose" if are_many else "the disk loses", losses or plain(lost[1], 240)
+        return killed if losses == "" else f"{killed}, and {disks} unsynced changes of {files}"
     if damage := DAMAGE.search(targets):
-        return f"{fault_sentence(family, targets[: damage.start()])}, and a file is damaged: {plain(damage[1], 240)}"
+        killed = fault_sentence(family, targets[: damage.start()], roles=roles, place=place)
+        return f"{killed}, and a file is damaged: {plain(damage[1], 240)}"
     servers, between, writes = targets.partition(f" {BETWEEN_WRITES}")
     if (family in _DONE or family == "power") and re.fullmatch(r"\w[\w ./-]*", servers):
-        *most, last = servers.split()
+        *most, last = (f"{name} ({roles[name]})" if roles and name in roles else name for name in servers.split())
         one, many = (
             ("loses power", "lose power") if family == "power" else (f"is {_DONE[family]}", f"are {_DONE[family]}")
         )
-        return (f"{', '.join(most)} and {last} {many}" if most else f"{last} {one}") + between + plain(writes)
+        stopped = f"{', '.join(most)} and {last} {many}" if most else f"{last} {one}"
+        return f"{stopped}{between}{plain(writes)} {place}".rstrip()
     if family == "admin":
         targets = re.sub(r": (ok|fail|info)$", "", targets)  # The outcome comes later.
     begins = _BEGINS.get(family, f"The fault {plain(family)} begins")

@@ -11,6 +11,8 @@ RARE: Final = 3
 """A value identifies operations only if no more than so many have it."""
 
 _WORD: Final = re.compile(r"\w+(?:[-.:]\w+)*")
+_LONG_NUMBER: Final = re.compile(r"(?<!\d)(?<!\d\.)\d{6,}")
+"""Such a number is a value wherever it stands, as in `[700012]` and `user700012`, except after a decimal point."""
 _NO_VALUES: Final = re.compile(
     r"\([^()]*:\d+\)$"  # the place of an assertion
     r"|\b(?:code|status|line|error|attempt):? \d+|\(\d+\)"
@@ -40,6 +42,7 @@ def words_of(text: str) -> Iterator[str]:
         yield word
         if numbered := re.fullmatch(r"[^\W\d]+[-_:](\d+)", word):
             yield numbered[1]
+    yield from _LONG_NUMBER.findall(text)
 
 
 def atoms(value: Value) -> Iterator[str]:

@@ -14,7 +14,7 @@ from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.fault import Effect
 from splitbrain.support.units import SECOND
 
-from .anomalies import usual_causes
+from .anomalies import about, usual_causes
 from .charts import charts
 from .chronicle import chronicle
 from .clients import client_names, names_in_file, renamed
@@ -25,6 +25,7 @@ from .judged_run import JudgedRun, reduction
 from .latency import counts
 from .linearization import linearization_of
 from .picture import picture_of
+from .premises import false_premises
 from .record import Grade, Liveness, RunRecord
 from .server_record import ServerRecord
 from .story.event_sentences import listed
@@ -91,6 +92,8 @@ def render(
     evidence = [each for verdict in verdicts for each in verdict.evidence]
     capped = [replace(verdict, evidence=verdict.evidence[:MOST_EVIDENCE]) for verdict in verdicts]
     explained = [each for verdict in capped for each in explanations(verdict, history, record.started_at)]
+    absent = {*false_premises(run)}
+    explained = [replace(each, about=about(each.anomaly, absent)) for each in explained]
     clock = format_of(history, record.started_at)
     end = max(record.ended_at, history.span[1] if len(history) else record.ended_at)
     axis = Axis(record.started_at, end, clock.origin, clock.labels)
@@ -208,7 +211,7 @@ def _remark(run: JudgedRun, violation: Violation, shown: Explanation | None) -> 
         writes = [f"{row.request} by {row.client} ({row.time})" for row in shown.rows if row.remark.startswith(ALLOWED)]
         if writes and first:
             first = f"{first.removesuffix('.')}: there {'was' if len(writes) == 1 else 'were'} also {listed(writes)}."
-        return f"{first} {usual_causes(shown.anomaly)}"
+        return f"{first} {usual_causes(shown.anomaly, {*false_premises(run)})}"
     if violation.found_by == HANDOUT:
         return "The solution does not meet a demand of the handout."
     if violation.kind == "checker":

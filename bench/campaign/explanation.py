@@ -6,7 +6,7 @@ from pathlib import Path
 
 from splitbrain.nemesis.family import Family
 from splitbrain.reports.record import Finding, Size
-from splitbrain.reports.story.story import NO_FAULT, Event, Story
+from splitbrain.reports.story.story import Event, Story
 
 from ..directories.directory import Results, read_results
 from ..directories.names import REPORT, SMALLEST
@@ -68,7 +68,7 @@ class Explanation:
         if self.results is None or self.results.violation is None:
             return None
         record, story = self.results.record, self.story
-        if not record.faults_begun or (story is not None and NO_FAULT in story.note):
+        if not record.faults_begun or (story is not None and story.needs_no_fault):
             return ()
         if story is None or not self.is_shrunk:
             return None

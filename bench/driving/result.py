@@ -80,12 +80,11 @@ def record_of(
 
 
 def with_place(record: RunRecord, blamed: int) -> RunRecord:
-    """The record of a failure with its place. Repeats have shown that it needs the last `blamed` faults at points."""
+    """The record of a failure with its place, if the last `blamed` faults at points repeat it by themselves."""
     faults, suffice = faults_at_place(record.effects, blamed)
-    if record.grade not in ("invalid", "crashed") or not faults:
+    if record.grade not in ("invalid", "crashed") or not (faults and suffice):
         return record
-    doubt = "" if suffice else ". That alone does not repeat the failure, so the place may be chance"
-    return replace(record, place=place_sentence(faults) + doubt)
+    return replace(record, place=place_sentence(faults))
 
 
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:

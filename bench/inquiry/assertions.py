@@ -1,39 +1,25 @@
 """Explains a broken assertion in a program that the bench cannot look into, from the faults and the server's events."""
 
-from collections.abc import Iterator
-
-from msgspec.structs import replace
+from collections.abc import Iterator, Sequence
 
 from splitbrain.reports.record import Finding
-from splitbrain.reports.story.causes import of_fault
-from splitbrain.reports.story.story import MOST, UNTRIED, Mark, Sentence, Story
-from splitbrain.reports.times import TimeFormat
+from splitbrain.reports.story.fault_steps import Hit, start_of
+from splitbrain.reports.story.story import MOST, Mark, Sentence, Story, by_time, note
 from splitbrain.reports.words import clipped, keyed_request
 
 from ..judging.played import Played
-from .inquiry import all_needed
+from .failed_run import FailedRun
 
 EVENTS, OPERATIONS, FAULTS = 3, 2, 2
 """Maximum number of sentences of each kind."""
 
 
-def story_of_assertion(played: Played, broken: Finding, *, minimal: bool) -> Story:
-    """The last steps before the finding. `minimal` says that shrinking has shown all faults to be needed."""
-    began = played.summary.started_at
-    earlier = [each for each in played.effects if each.started is not None and each.started <= broken.time]
-    earlier.sort(key=lambda each: each.started or 0)
-    faults = earlier[-(MOST // 2) :] if minimal else [each for each in earlier if each.count][-FAULTS:]
-    steps = [
-        *(of_fault(each.started or 0, each.family, each.detail, (each.unit,)) for each in faults),
-        *_events(played, broken),
-        *_operations(played, broken),
-    ]
-    steps.sort(key=lambda each: each.time)
+def story_of_assertion(run: FailedRun, broken: Finding, faults: Sequence[Hit]) -> Story:
+    """The last steps before the finding."""
+    earlier = [each for each in run.suspected(faults) if each.start <= broken.time]
+    starts = map(start_of, earlier[-(MOST // 2 if run.minimal else FAULTS) :])
     last = note(broken.time, broken.node, f"{broken.node} breaks {broken.name}: {broken.sentence}", broken.name)
-    story = Story(sentences=(*steps, last), note=UNTRIED if faults else "")
-    if minimal:
-        story = replace(story, note=all_needed(earlier, TimeFormat(began)), needs=tuple(each.unit for each in earlier))
-    return story
+    return Story(sentences=by_time((*starts, *_events(run.played, broken), *_operations(run.played, broken), last)))
 
 
 def _events(played: Played, broken: Finding) -> Iterator[Sentence]:
@@ -53,9 +39,3 @@ def _operations(played: Played, broken: Finding) -> Iterator[Sentence]:
         yield Sentence(
             time=each.invoked, node=broken.node, text=f"{client} asks {broken.node}: {request}", marks=(mark,)
         )
-
-
-def note(time: int, server: str, text: str, label: str) -> Sentence:
-    """A sentence with a note at the server in the picture."""
-    mark = Mark(time=time, kind="note", node=server, label=clipped(label, 40), text=text)
-    return Sentence(time=time, node=server, text=text, marks=(mark,))

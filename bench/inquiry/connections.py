@@ -1,48 +1,74 @@
-"""Explains the failure of a simulated database from its connections and logs. Its messages cannot be read."""
+"""Explains the failure of real servers from their connections, files and logs, as far as these are known."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.verdict import Verdict
-from splitbrain.histories.history import History
-from splitbrain.reports.story.causes import of_fault, with_again
-from splitbrain.reports.story.contacts import Contacts
-from splitbrain.reports.story.lost_changes import with_lost_changes
-from splitbrain.reports.story.sketch import sketch, sketch_of_unserved
-from splitbrain.reports.story.story import MOST, Story
-from splitbrain.reports.times import TimeFormat
+from splitbrain.nemesis.family import KILLS
+from splitbrain.reports.failure import Failure
+from splitbrain.reports.record import Crash
+from splitbrain.reports.story.complaints import complaints
+from splitbrain.reports.story.fault_steps import Hit, start_of
+from splitbrain.reports.story.sketch import draft_of_evidence, draft_of_unserved
+from splitbrain.reports.story.story import MOST, Sentence, Story, by_time, note
+from splitbrain.reports.traffic.whereabouts import Whereabouts, prompt_of
 
-from ..judging.played import Played
-from .inquiry import all_needed
+from .failed_run import FailedRun
 
-
-def story_of_servers(played: Played, verdicts: Sequence[Verdict], *, minimal: bool) -> Story:
-    """The story of the first violation. `minimal` says that shrinking has shown all faults to be needed."""
-    summary, servers = played.summary, played.world.servers
-    assert servers is not None
-    history = played.history.with_source(began=summary.started_at)
-    contacts = Contacts(servers.names, played.world.trace.transfers)
-    story = sketch(history, verdicts, servers, played.effects, contacts, minimal=minimal)
-    story = story or _without_evidence(played, history, contacts, minimal=minimal)
-    if minimal:
-        needed = [each for each in played.effects if each.started is not None]
-        note = all_needed(needed, TimeFormat(summary.started_at))
-        story = replace(story, note=note, needs=tuple(each.unit for each in needed))
-    return story
+COMPLAINTS: Final = 2
 
 
-def _without_evidence(played: Played, history: History, contacts: Contacts, *, minimal: bool) -> Story:
-    """The story of a system that did not recover, or of a server that ended by itself."""
-    summary = played.summary
-    story = sketch_of_unserved(history, played.world.servers, summary.liveness.since, contacts) or Story(sentences=())
-    if minimal:
-        until = story.sentences[-1].time if story.sentences else summary.ended_at
-        told = {each.time for each in story.sentences if not each.node}
-        untold = [each for each in played.effects if each.started is not None and each.started not in told]
-        faults = [of_fault(each.started or 0, each.family, each.detail, (each.unit,)) for each in untold]
-        faults = [each for each in faults if each.time <= until][-(MOST - len(story.sentences)) :]
-        story = replace(
-            story, sentences=tuple(sorted((*with_again(faults), *story.sentences), key=lambda each: each.time))
-        )
-    return with_lost_changes(story, played.effects, summary.crashes)
+def story_of_servers(run: FailedRun, failure: Failure, faults: Sequence[Hit], missed: Whereabouts | None) -> Story:
+    """The story of a wrong answer, of a server that ended by itself, or of a system that did not recover."""
+    servers = run.played.world.servers
+    story = draft_of_evidence(run.history, run.verdicts, servers, faults, run.contacts, minimal=run.minimal)
+    story = _with_deciding_steps(story, run, missed) if story else _without_evidence(run, failure, faults)
+    kills = [each for each in faults if each.family in KILLS and start_of(each) in story.sentences]
+    logs = servers.logs if servers else ()
+    logged = [line for each in kills for line in complaints(each, logs, story.sentences[-1].time)]
+    return replace(story, sentences=by_time((*logged[:COMPLAINTS], *story.sentences)))
+
+
+def _with_deciding_steps(story: Story, run: FailedRun, missed: Whereabouts | None) -> Story:
+    """The story with the places of the missed value, and with the message that preceded the answer in doubt."""
+    culprit, servers = run.judged.culprit, run.played.world.servers
+    reader = servers.asked.get(culprit.index, "") if culprit and servers else ""
+    answered = run.contacts.answered_at(reader, culprit) if culprit else None
+    if culprit is None or answered is None:
+        return story
+    if missed is None or missed.was_copied:
+        prompt = prompt_of(run.traffic, run.servers, reader, culprit.invoked, answered)
+    else:
+        prompt = prompt_of(run.traffic, run.servers, missed.server, missed.write.invoked, missed.acknowledged)
+    if missed is None:
+        return replace(story, sentences=by_time((*prompt, *story.sentences)))
+    has_kills = any(each.family in KILLS and missed.acknowledged <= each.start <= answered for each in run.faults)
+    # At the same time, the remark follows the acknowledgement, and a kill that the acknowledgement set off is last.
+    operations = [each for each in story.sentences if each.operation is not None]
+    deciding = missed.at_acknowledgement(answered, has_kills=has_kills)
+    steps = (*prompt, *missed.at_reader(reader, answered), *operations, *deciding, *story.sentences)
+    return replace(story, sentences=by_time(steps), was_safe=missed.was_safe)
+
+
+def _without_evidence(run: FailedRun, failure: Failure, faults: Sequence[Hit]) -> Story:
+    if isinstance(failure.source, Crash):
+        story = Story(sentences=tuple(_before_crash(failure.source, faults)))
+    else:
+        servers, since = run.played.world.servers, run.record.liveness.since
+        story = draft_of_unserved(run.history, servers, since, faults, run.contacts) or Story(sentences=())
+    until = story.sentences[-1].time if story.sentences else failure.time
+    needed = [start_of(each) for each in faults if run.minimal and each.start <= until][-MOST // 2 :]
+    return replace(story, sentences=by_time((*needed, *story.sentences)))
+
+
+def _before_crash(crash: Crash, faults: Sequence[Hit]) -> Iterator[Sentence]:
+    """The last loss of a server before it ended by itself, and its last kill."""
+    kills = [
+        each for each in faults if each.family in KILLS and crash.node in each.targets and each.start <= crash.time
+    ]
+    if kills:
+        yield from map(start_of, (*[each for each in kills if each.harms_files][-1:], kills[-1]))
+        has_started = kills[-1].stop is not None and kills[-1].stop <= crash.time
+        text = f"{crash.node} {'' if has_started else 'starts again, and '}ends by itself"
+        yield note(crash.time, crash.node, text, "ends")

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace as replace_data
 from itertools import islice
 from math import inf
 from time import monotonic, process_time
@@ -17,15 +18,17 @@ from splitbrain.reports.record import RunRecord
 from splitbrain.reports.story.account import Account
 from splitbrain.reports.story.causes import FAULTS
 from splitbrain.reports.story.details import detailed
+from splitbrain.reports.story.ending import Repeats, ended
 from splitbrain.reports.story.event_sentences import listed
 from splitbrain.reports.story.events import Narrator
+from splitbrain.reports.story.fault_steps import hits_of
 from splitbrain.reports.story.interleaved import in_vain
 from splitbrain.reports.story.missed_messages import Fates
 from splitbrain.reports.story.repeated_changes import lost_answer, repeats
 from splitbrain.reports.story.sketch import sketch
 from splitbrain.reports.story.stall import before_the_return, last_round, memories, waiting
 from splitbrain.reports.story.steps import LastState, Step
-from splitbrain.reports.story.story import NO_FAULT, UNTRIED, Sentence, Story, shortened
+from splitbrain.reports.story.story import Sentence, Story, shortened
 from splitbrain.reports.story.suspects import named_operations, proven
 from splitbrain.reports.story.trace import Trace
 from splitbrain.reports.story.walk import back_from
@@ -141,9 +144,8 @@ class Inquiry:
         if not found.sentences:
             return None
         found = self._with_repeat(found, trace)
-        if minimal:
-            causes = self._in_time(seen.effects, evidence)
-            found = replace(found, needs=tuple(each.unit for each in causes), note=all_needed(causes, clock))
+        shown = Repeats(clock, self._complete_at(evidence), seen.effects if minimal else None)
+        found = replace(found, needs=tuple(each.unit for each in shown.needed))
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, seen.effects, minimal)
@@ -151,15 +153,11 @@ class Inquiry:
         away = self._last_absence(seen.effects)
         needed = [each for each in seen.effects if each.unit in found.needs or each is away]
         untried = [] if minimal else [each for each in self._in_story(found, seen.effects) if each not in needed]
-        found = replace(
-            found,
-            needs=tuple(each.unit for each in needed),
-            note=f"{found.note} {UNTRIED * bool(untried)}".strip(),
-            states=memories(self._last_states),
-        )
+        found = replace(found, needs=tuple(each.unit for each in needed), states=memories(self._last_states))
         closing = [] if since is None else waiting(trace, self._last_states, since, self._record.ended_at, clock)
         last_steps = [] if since is None else last_round(trace, self._record.ended_at - SECOND)
-        return detailed(found, narrator, self._history, evidence, [*needed, *untried], self._end, closing, last_steps)
+        draft = detailed(found, narrator, self._history, evidence, [*needed, *untried], self._end, closing, last_steps)
+        return ended(draft, hits_of(self._history), replace_data(shown, untried=[each.unit for each in untried]))
 
     def _windows(self, suspects: Sequence[Evidence], watched: int) -> list[tuple[float, float]]:
         """The times in which state changes may explain the failure: up to the last violation that may be told."""
@@ -201,15 +199,12 @@ class Inquiry:
         during = [each for each in hits if each.unit in named or each.stopped is None or each.stopped >= first]
         return hits if len(hits) <= FAULTS else [each for each in during if each.unit in named] or during
 
-    def _in_time(self, effects: Sequence[Effect], evidence: Sequence[Operation]) -> Sequence[Effect]:
-        """The faults that began before the evidence was complete.
-
-        Shrinking keeps a later fault if the failure gets another name without it, but that fault is no cause.
-        """
-        if self._culprit is None:
-            return effects
-        end = max(each.completed or each.invoked for each in (self._culprit, *evidence))
-        return [each for each in effects if each.started is not None and each.started <= end]
+    def _complete_at(self, evidence: Sequence[Operation]) -> float:
+        """The time after which no fault can be a cause. A stall has none."""
+        if self._culprit is not None:
+            return max(each.completed or each.invoked for each in (self._culprit, *evidence))
+        is_inner = not self._verdicts and self._stalled_since() is None
+        return next((time for _, time, _ in self._seen() if is_inner), inf)
 
     def _wait(self) -> None:
         if monotonic() > self._until or process_time() > self._most:
@@ -310,19 +305,6 @@ class Inquiry:
         note = " ".join(filter(None, (story.note, *_said(matters, effects), *notes)))
         needs = (*story.needs, *(fault for fault in matters if fault not in spared))
         return replace(story, sentences=tuple(left), note=note, lost=lost, needs=needs)
-
-
-def all_needed(effects: Sequence[Effect], clock: TimeFormat) -> str:
-    """The note on the faults of a run from which no fault can be removed."""
-    in_order = sorted(effects, key=lambda each: inf if each.started is None else each.started)
-    names = [f"{each.family} {each.detail} ({clock.between(each.started, each.stopped)})" for each in in_order]
-    if not names:
-        return NO_FAULT
-    if len(names) == 1:
-        return f"One fault is needed: {names[0]}. Without it, this run does not fail in this way."
-    last = "; ".join(names[-FAULTS:])
-    which = f": {last}" if len(names) <= FAULTS else f", of which the last are {last}"
-    return f"{len(names)} faults are needed{which}. Without any one, this run does not fail in this way."
 
 
 def _said(matters: Mapping[int, bool | None], effects: Mapping[int, Effect]) -> Iterator[str]:

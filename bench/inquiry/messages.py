@@ -19,19 +19,16 @@ from splitbrain.reports.story.trace import Trace
 from splitbrain.reports.times import TimeFormat
 
 from ..judging.played import Played
-from .inquiry import all_needed
 
 NOTE: Final = "This account rests on messages alone. For the state of the nodes, read their logs."
 FORGETFUL: Final = ("seq-kv", "lww-kv")
 """Services that may answer with what was there before, as Maelstrom's do."""
 
 
-def story_of(
-    played: Played, events: Sequence[Event], verdicts: Sequence[Verdict], *, minimal: bool = False
-) -> Story | None:
+def story_of(played: Played, events: Sequence[Event], verdicts: Sequence[Verdict]) -> Story | None:
     """What led to the first violation that can be told of; None if there is none, or there were too many messages.
 
-    `events` are those of the history. `minimal` says that shrinking has shown all faults to be needed.
+    `events` are those of the history.
     """
     invalid = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
     messages = list(played.world.trace.events()) if invalid else []
@@ -51,11 +48,7 @@ def story_of(
             node = told[-1].node
             note = f"{node} may answer with an old state, as it does in Maelstrom. {NOTE}"
             note = note if node in FORGETFUL else NOTE
-            effects = played.effects if minimal else ()
-            needed = [each for each in effects if each.started is not None and each.started <= told[-1].time]
-            note = f"{all_needed(needed, clock)} {note}" if minimal else note
-            needs = tuple(each.unit for each in needed)
-            story = Story(sentences=told, note=note, needs=needs, messages=tuple(sorted(lines)))
+            story = Story(sentences=told, note=note, messages=tuple(sorted(lines)))
             return detailed(story, Narrator(trace, ""), played.history, evidence.operations, ())
     return None
 

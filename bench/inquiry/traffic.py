@@ -2,17 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace as replace_data
+from statistics import median_low
 from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.chronicle import chronicle, evidence_of, focus_of
 from splitbrain.reports.clients import client_names
-from splitbrain.reports.faults import active, fault_sentence, spans
+from splitbrain.reports.faults import fault_sentence
 from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.record import RunRecord
 from splitbrain.reports.server_record import Entry, ServerRecord
 from splitbrain.reports.story.event_sentences import written
 from splitbrain.reports.story.story import Event, Story
@@ -20,44 +19,57 @@ from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.traffic.excerpt import Interest, excerpt
 from splitbrain.reports.traffic.observations import Traffic
 from splitbrain.reports.traffic.payloads import shortened
-from splitbrain.reports.traffic.trails import Follower
+from splitbrain.reports.traffic.selection import Selection
+from splitbrain.reports.traffic.trails import Sighting
 from splitbrain.reports.words import clipped
 
-from ..judging.played import Played
+from .failed_run import FailedRun
 
 FOLLOWED: Final = 2
 """The number of values that are followed."""
-KILLING: Final = ("kill", "crash", "power", "corruption", "disk.loss", "disk.reorder", "disk.torn")
 
 
-def with_traffic(record: RunRecord, verdicts: Sequence[Verdict], played: Played) -> tuple[Story, ServerRecord]:
-    """The run's story with its events and the trails of values, and its record of servers with the excerpt."""
+def with_traffic(run: FailedRun, story: Story, selection: Selection | None) -> tuple[Story, ServerRecord]:
+    """The story with its events and the trails of values, and the record of servers with the excerpt.
+
+    `selection` has the exchanges of which the story of an application tells.
+    """
+    played = run.played
     assert played.world.servers is not None
     servers = replace(played.world.servers, events=played.world.events)
-    run = JudgedRun(record, played.history, verdicts, servers)
-    trace, time, clock = played.world.trace, focus_of(run), TimeFormat(run.record.started_at, 4)
-    traffic = Traffic(trace.transfers, trace.undelivered, trace.file_calls)
-    faults = active(spans(run.history.nemesis), 0, run.record.ended_at)
-    failed_at: dict[int | None, int] = {effect.unit: at for effect, at in played.power_failures}
-    kills = {each: failed_at.get(each.unit, each.start) for each in faults if each.family in KILLING}
-    killed = {name: [at for each, at in kills.items() if name in each.targets] for name in servers.names}
-    follower, names = Follower(traffic, killed, time, clock), client_names(run.history.operations, run.history.labels)
-    followed = [found for each in _writes(run) if (found := follower.follow(each, names[each.process]))]
-    interest = Interest(
-        time,
-        evidence_of(run),
-        [*{*kills.values(), *(at for each in faults for at in (each.start, each.stop) if at is not None)}],
-        [each for _, sightings in followed for each in sightings],
-    )
+    judged = JudgedRun(replace(run.record, story=story), played.history, run.verdicts, servers)
+    time, clock = focus_of(judged), TimeFormat(run.record.started_at, 4)
+    names = client_names(run.history.operations, run.history.labels)
+    followed = [found for each in _writes(judged) if (found := run.follower.follow(each, names[each.process]))]
+    changes = sorted({at for each in run.faults for at in (each.start, each.stop) if at is not None})
+    interest = Interest(time, evidence_of(judged), changes, [each for _, sightings in followed for each in sightings])
+    traffic = run.traffic
+    if selection is not None and selection.chosen:
+        told = [Sighting(transfer, 0) for each in selection.chosen for transfer in each.transfers]
+        interest = Interest(median_low(each.sent for each in selection.chosen), sightings=told)
+        traffic = _without_routine(run, selection)
     power_failures = [
         Entry(at, "fault", "", fault_sentence("power", each.detail)) for each, at in played.power_failures
     ]
-    servers = replace(servers, excerpt=(*power_failures, *excerpt(traffic, servers.names, interest, clock)))
-    entries = chronicle(replace_data(run, servers=servers), operations=6, lines=12, traffic=50)
-    last = run.record.ended_at if run.violation and run.violation.kind == "liveness" else time
+    chosen = excerpt(traffic, servers.names, interest, clock, run.exchanges)
+    servers = replace(servers, excerpt=(*power_failures, *chosen))
+    entries = chronicle(replace_data(judged, servers=servers), operations=6, lines=12, traffic=50)
+    last = run.record.ended_at if judged.violation and judged.violation.kind == "liveness" else time
     entries = [each for each in entries if each.time <= last]
-    story = run.record.story or Story(sentences=())
     return replace(story, events=tuple(_events(entries)), trails=tuple(trail for trail, _ in followed)), servers
+
+
+def _without_routine(run: FailedRun, selection: Selection) -> Traffic:
+    """The traffic without handshakes, the retries of the check, and the files of databases."""
+    routine = {*selection.retries, *(each for each in run.exchanges if each.is_handshake)}
+    hidden = {transfer for each in routine for transfer in each.transfers}
+    hidden -= {transfer for each in run.exchanges if each not in routine for transfer in each.transfers}
+    transfers, undelivered, file_calls = run.traffic
+    return Traffic(
+        [each for each in transfers if each not in hidden],
+        [each for each in undelivered if each not in hidden],
+        [each for each in file_calls if each.server not in run.databases],
+    )
 
 
 def _writes(run: JudgedRun) -> list[Operation]:

@@ -93,7 +93,10 @@ class Trials:
         return False if self.fails(without) else None
 
     def lost_since(self, moments: Sequence[int]) -> int | None:
-        """The first of these moments after which nearly every run fails; None if chance decides up to the last one."""
+        """The first of these moments after which nearly every run fails.
+
+        None if chance decides up to the last one, or if nearly every run fails from its start.
+        """
         first, end = 0, len(moments)
         while first < end:
             middle = (first + end) // 2
@@ -101,7 +104,9 @@ class Trials:
                 end = middle
             else:
                 first = middle + 1
-        return moments[first] if first < len(moments) else None
+        if first == len(moments) or (first == 0 and self.at_least(NEARLY_ALL, self._prepared.plan.faults, 0)):
+            return None
+        return moments[first]
 
 
 def _answers_again(history: History, culprit: Operation) -> bool:

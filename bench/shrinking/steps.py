@@ -22,6 +22,7 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.support.units import MILLISECOND
 
+from ..definition.catalogue import TESTS
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
@@ -148,7 +149,9 @@ def fewer_keys(test: Test) -> Proposals:
 
 
 def simpler_values(test: Test) -> Proposals:
-    """Small numbers for large ones: the same for the same, and in the same order."""
+    """Small numbers for large ones: the same for the same, and in the same order. An `$ID` stays large."""
+    if test.workload == TESTS:
+        return
     numbers = sorted({number for each in test.requests for number in _numbers(each.input) if number > 0})
     small = dict(zip(numbers, count(1), strict=False))
     yield replace(test, requests=tuple(changed(each, input=_with(each.input, small)) for each in test.requests))

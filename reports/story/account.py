@@ -23,11 +23,13 @@ from .event_sentences import (
     acknowledges,
     asks,
     denied,
+    ends,
     invoked_operation,
     kind,
     listed,
     payload,
     value,
+    waits,
     with_name,
     written,
 )
@@ -86,7 +88,7 @@ class Account:
         found += self._causes(others, missing, culprit, route[-1])
         answered = self._answer(culprit, missing, route)
         kept = shortened([each for each in found if each is not None], 1)
-        named = (replace(each, text=with_name(each.text, each.operation, evidence)) for each in (*kept, answered))
+        named = (with_name(each, evidence) for each in (*kept, answered))
         return tuple(sorted(named, key=lambda sentence: sentence.order))
 
     def _twice(self, operations: Sequence[Operation], culprit: Operation, last: Step) -> Iterator[Sentence | None]:
@@ -131,9 +133,9 @@ class Account:
             return told
         last = route[-1]
         sends, when = self._spread(operation, begun, last)
-        text = f"{self._asked_at(operation, begun, route)} {sends}{acknowledges(operation)}{when}"
         came = last if denied(operation) else self._trace.request(operation) or last
-        return replace(told_at(came, text), node=last.node, operation=operation.index)
+        told = self._served(operation, begun, route, f"{sends}{acknowledges(operation)}{when}", came)
+        return replace(told, node=last.node)
 
     def _by_quorum(self, operation: Operation, begun: Step) -> Sentence | None:
         """The sentence on an operation whose result no single server gave; None for other operations."""
@@ -145,12 +147,23 @@ class Account:
             what = payload(step.subject) or kind(step.subject) + clipped(describe(step.subject), SHOWN)
             senders.setdefault(what, []).append(step.src)
         got = listed([f"{what} from {listed(nodes)}" for what, nodes in senders.items()])
-        text = f"{begun.node} {asks(operation)}, gets {got}, and has the result: {clipped(answer(operation), SHOWN)}"
-        return replace(told_at(replies[-1], text), operation=operation.index)
+        result = f"gets {got}, and has the result: {clipped(answer(operation), SHOWN)}"
+        whole = told_at(replies[-1], f"{begun.node} {asks(operation)}, {result}")
+        end = replace(whole, text=f"{ends(begun.node, operation)}: {begun.node} {result}")
+        return replace(whole, operation=operation.index, halves=(told_at(begun, waits(begun.node, operation)), end))
 
     def _unanswered(self, operation: Operation) -> str:
         """How an operation ended that no message of a server completed."""
         return "and gets no answer in time" if operation.outcome == "info" else f"with the result: {answer(operation)}"
+
+    def _served(self, operation: Operation, begun: Step, route: Sequence[Step], deed: str, at: Step) -> Sentence:
+        """The sentence on an operation and the `deed` of its last server, such as `answers 8`, told `at` a step."""
+        first, last = self._trace.request(operation), route[-1]
+        request = told_at(begun, waits(begun.node, operation))
+        through = f" through {first.node}" if first is not None and first.node != last.node else ""
+        end = told_at(last, f"{ends(begun.node, operation)}{through}: {self._trace.server(last)} {deed}")
+        whole = told_at(at, f"{self._asked_at(operation, begun, route)} {deed}")
+        return replace(whole, operation=operation.index, halves=(request, end))
 
     def _asked_at(self, operation: Operation, begun: Step, route: Sequence[Step]) -> str:
         """Who asked for what, and who answers: `c1 reads x at s2, which`, or `c1 reads x through s2, and s1`."""
@@ -170,9 +183,8 @@ class Account:
             return self._operation(operation)
         if told := self._by_quorum(operation, begun):
             return replace(told, aside=True)
-        text = f"{self._asked_at(operation, begun, route)} {acknowledges(operation)}"
         came = self._trace.request(operation) or route[-1]
-        return replace(told_at(came, text), aside=True, operation=operation.index)
+        return replace(self._served(operation, begun, route, acknowledges(operation), came), aside=True)
 
     def _spread(self, operation: Operation, begun: Step, last: Step) -> tuple[str, str]:
         """Whom servers told of what was written before they answered, and who had heard of it by then."""
@@ -269,9 +281,8 @@ class Account:
                 sends, when = self._consulted(culprit, seen.value, begun, last)
         lacks = [show(each.input, 20) for each in lacking if each.f in GIVES]
         without = f", without {listed(lacks)}" if lacks and isinstance(culprit.output, tuple) else ""
-        who, found = self._asked_at(culprit, begun, route), self._found(culprit, last)
-        text = f"{who} {sends}{found}{acknowledges(culprit)}{when}{without}{though}"
-        return replace(told_at(last, text), operation=culprit.index)
+        deed = f"{sends}{self._found(culprit, last)}{acknowledges(culprit)}{when}{without}{though}"
+        return self._served(culprit, begun, route, deed, last)
 
     def _has_received(self, operation: Operation, last: Step) -> bool:
         """Whether the server of a step has the value of the operation, and has served it or got it from a server."""

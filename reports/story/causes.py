@@ -69,7 +69,7 @@ def with_again(faults: Iterable[Sentence]) -> Iterator[Sentence]:
     told = set()
     for each in faults:
         what, colon, targets = each.text.partition(":")
-        is_repeat = each.text in told and not each.node and not re.search(r"again$|, and ", what)
+        is_repeat = each.text in told and not each.node and not re.search(r"again$|, and |`| ends$|continues?$", what)
         yield replace(each, text=f"{what} again{colon}{targets}") if is_repeat else each
         told.add(each.text)
 

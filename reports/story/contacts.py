@@ -44,6 +44,12 @@ class Contacts:
         client, end = operation.node or "", operation.completed
         return client in self._received and end is not None and not self._senders(client, operation.invoked, end)
 
+    def answered_at(self, server: str, operation: Operation) -> int | None:
+        """When the server sent the last bytes that the client got from it during the operation."""
+        received = self._arrivals(operation.node or "", operation.invoked, operation.completed or operation.invoked)
+        sent = (each.sent for each in received if each.src == server and each.sent >= operation.invoked)
+        return max(sent, default=None)
+
     def unheard_since(self, server: str, operation: Operation) -> int | None:
         """When the server last got bytes from another one before the operation, if it got none during it."""
         received = self._arrivals(server, 0, operation.completed or operation.invoked)

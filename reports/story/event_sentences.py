@@ -1,9 +1,11 @@
 """Phrases for the actions of clients and servers: `c2 writes x = 8`, `s1 (leader) gets Copy from s2`."""
 
+import re
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.event import Invocation
@@ -14,6 +16,7 @@ from ..implied_values import READS, WRITERS, refused
 from ..words import NO_CONNECTION, answer, clipped, duration, keyed_request, name, plain, request, show
 from .services import NOUNS, content, is_control, is_packet, place_of
 from .steps import ABSENT, Sent, Step
+from .story import Sentence
 
 if TYPE_CHECKING:
     from .trace import Trace
@@ -89,10 +92,27 @@ def asks(operation: Operation) -> str:
     return f"asks for {what}{where}"
 
 
-def with_name(text: str, operation: int | None, evidence: Evidence) -> str:
+def waits(client: str, operation: Operation, server: str = "") -> str:
+    """A request whose answer is a later step: `c1 writes x = 8 at s2, and waits`."""
+    return f"{client} {asks(replace(operation, outcome='info'))}{server and f' at {server}'}, and waits"
+
+
+def ends(client: str, operation: Operation) -> str:
+    """The start of that later step: `c1's write x = 8 ends`."""
+    return f"{client}'s {'transaction' if operation.f == 'txn' else clipped(keyed_request(operation), SHOWN)} ends"
+
+
+def with_name(sentence: Sentence, evidence: Evidence) -> Sentence:
     """The sentence on an operation, with the name that the evidence gives to a transaction: `c1 runs T2 (…)`."""
-    names = {each.index: f"T{n}" for n, each in enumerate(evidence.operations, 1) if evidence.sentences}
-    return text.replace("runs a transaction", f"runs {names[operation]}", 1) if operation in names else text
+    indexes = [each.index for each in evidence.operations if evidence.sentences]
+    if sentence.operation not in indexes:
+        return sentence
+    label = f"T{indexes.index(sentence.operation) + 1}"
+    whole, *halves = (
+        replace(each, text=re.sub(r"(?<=runs )a transaction|transaction(?= ends)", label, each.text, count=1))
+        for each in (sentence, *sentence.halves)
+    )
+    return replace(whole, halves=tuple(halves))
 
 
 def called(key: Value) -> str:

@@ -1,17 +1,19 @@
 """Chooses the faults of a story about real servers, and tells their starts and their ends."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from dataclasses import replace as replace_data
 from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.histories.history import History
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.family import KILLS, STOPS
-from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.fault import NO_TARGET, Effect, Place
+from splitbrain.support.units import SECOND
 
-from ..faults import DAMAGE, LOST_CHANGES, Span, active
+from ..faults import DAMAGE, LOST_CHANGES, Span, active, fault_sentence, spans
 from ..server_record import ServerRecord
 from ..words import plain
 from .causes import of_fault
@@ -22,10 +24,33 @@ from .story import Sentence
 MOST_SUSPECTS, MOST_OTHERS = 3, 2
 """Maximum number of faults in a story: of those that hit its data or its servers, and if others are among them."""
 
-ENDS: Final = ("continue ", "restart ", "end of ")
-"""The label of the end of a fault begins with one of these."""
+ELECTION: Final = SECOND
+"""A new leader may be seen so long after the end of the fault that has caused the change."""
 
+BLOCKING: Final = (*STOPS, "partition", "links.hold", "messages.hold")
+"""Under these faults a node cannot act or cannot be reached, so later steps depend on their ends."""
+
+_NOUNS: Final = {"partition": "partition", "links.hold": "hold on links", "messages.hold": "hold on messages"}
 _MOST_DISRUPTIVE: Final = (*STOPS, "partition")
+
+
+@dataclass(frozen=True)
+class Hit(Span):
+    """A fault with all that a story says of it. A power failure starts when the power fails, after the disk's stall.
+
+    `leaders` are the stopped servers that led, with their roles. `place` is where in its work a server was stopped, if
+    repeats have shown that this matters. `losses` replaces the files of `detail`. `holds_value` says that the fault
+    has held or dropped the value of the missed write.
+    """
+
+    leaders: tuple[tuple[str, str], ...] = ()
+    place: str = ""
+    losses: str | None = None
+    holds_value: bool = False
+
+    @property
+    def harms_files(self) -> bool:
+        return _harms_files(self.detail)
 
 
 @dataclass(frozen=True)
@@ -44,44 +69,69 @@ class Scene:
     is_alone: bool
 
 
-def with_details(faults: Sequence[Span], effects: Sequence[Effect]) -> list[Span]:
-    """The faults with the files that they have damaged, which the history does not know."""
+def hits_of(history: History, servers: ServerRecord | None = None, effects: Sequence[Effect] = ()) -> list[Hit]:
+    """The faults of a run that had targets. Only their effects know which files they have damaged."""
     details: dict[int | None, str] = {each.unit: each.detail for each in effects if _harms_files(each.detail)}
-    return [replace_data(each, detail=details.get(each.unit, each.detail)) for each in faults]
+    hits = []
+    for span in (each for each in spans(history.nemesis) if not each.detail.startswith(NO_TARGET)):
+        stopped = span.targets if span.family in STOPS else ()
+        leaders = tuple((name, role) for name in stopped if (role := leading_role(servers, name, span.start)))
+        detail = details.get(span.unit, span.detail)
+        hits.append(Hit(span.unit, span.family, span.start, span.stop, span.targets, detail, leaders))
+    return hits
 
 
-def suspects(faults: Sequence[Span], scene: Scene) -> list[Span]:
+def place_in_words(place: Place, *, is_alone: bool) -> str:
+    """Such as: after it removed `log`. If other servers are stopped too, "it" becomes the name of the server."""
+    words = f"{'during its recovery, ' * place.in_recovery}{place.words}"
+    named = re.sub(r"\b(its)\b|\bit\b", lambda found: place.server + "'s" * bool(found[1]), words, count=1)
+    return words if is_alone else named
+
+
+def suspects(faults: Sequence[Hit], scene: Scene) -> list[Hit]:
     """The faults that are most likely to bear on a violation, the likeliest first."""
     earlier, during = active(faults, 0, scene.last), active(faults, scene.first, scene.last)
     recent = active(faults, scene.since, scene.last)
-    losses = [each for each in earlier if DAMAGE.search(each.detail) or (each in recent and _harms_files(each.detail))]
+    losses = [each for each in earlier if DAMAGE.search(each.detail) or (each in recent and each.harms_files)]
     losses[1:] = sorted(losses[1:], key=lambda each: "(torn" not in each.detail)[:1]
     stops = [each for each in recent if each.family in STOPS and scene.server in each.targets]
     at_failover = () if scene.failover is None else active(during, scene.failover, scene.failover)
-    hits = list(dict.fromkeys((*losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))[:MOST_SUSPECTS]
+    known = [each for each in earlier if each.place or each.holds_value]
+    likely = dict.fromkeys((*known, *losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:]))
+    hits = list(likely)[: max(len(known) + 1, MOST_SUSPECTS)]
     kills = [each for each in earlier if each.family in KILLS and (scene.server in each.targets or not scene.server)]
     last_kill = kills[-1:] if scene.is_alone or not during else []
     others = dict.fromkeys((*hits, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(during)))
     return list(others)[: max(len(hits), MOST_OTHERS)]
 
 
-def fault_steps(fault: Span, faults: Sequence[Span], servers: ServerRecord | None, until: int) -> Iterator[Sentence]:
-    """The start of a fault, and its end if that came by the time `until`. `faults` are all those of the run."""
-    units = () if fault.unit is None else (fault.unit,)
-    start = of_fault(fault.start, fault.family, fault.detail or " ".join(fault.targets), units)
-    hit = fault.targets if fault.family in STOPS else ()
-    leaders = {name: role for name in hit if (role := leading_role(servers, name, fault.start))}
-    text = start.text
-    for name, role in leaders.items():
-        text = re.sub(rf"(?<![\w/]){re.escape(name)}(?![\w/])", rf"\g<0> ({role})", text, count=1)
-    yield replace(start, text=text, aside=not _harms_files(fault.detail))
-    if fault.stop is not None and fault.stop <= until:
-        text, label = _end(fault, faults, leaders)
-        mark = replace(start.marks[0], time=fault.stop, label=label, text=text)
-        yield Sentence(time=fault.stop, node="", text=text, aside=True, marks=(mark,))
+def start_of(fault: Hit) -> Sentence:
+    """Such as: n1 (leader) loses power before it synced `log`, and the disk loses unsynced changes of n1/log."""
+    targets = fault.detail or " ".join(fault.targets)
+    text = fault_sentence(fault.family, targets, roles=dict(fault.leaders), place=fault.place, losses=fault.losses)
+    start = of_fault(fault.start, fault.family, targets, () if fault.unit is None else (fault.unit,))
+    return replace(start, text=text, aside=not (fault.place or fault.harms_files))
 
 
-def _end(fault: Span, faults: Sequence[Span], leaders: dict[str, str]) -> tuple[str, str]:
+def end_of(fault: Hit, faults: Sequence[Hit]) -> Sentence:
+    """The end of a fault that has one. `faults` are all those of the run."""
+    assert fault.stop is not None
+    text, label = _end(fault, faults, dict(fault.leaders))
+    mark = replace(start_of(fault).marks[0], time=fault.stop, label=label, text=text)
+    return Sentence(time=fault.stop, node="", text=text, aside=True, marks=(mark,))
+
+
+def deposing(faults: Sequence[Hit], servers: ServerRecord, failover: Sentence) -> list[Hit]:
+    """The last fault that stopped the former leader or cut its links, if it lasted until shortly before a failover."""
+    led = [each for each in servers.roles if each.role in PRIMARY_ROLES and each.start < failover.time]
+    if not led:
+        return []
+    former = max(led, key=lambda each: each.start)
+    recent = active(faults, min(former.end, failover.time) - ELECTION, failover.time)
+    return _by_weight([each for each in recent if former.server in each.targets and each.family in BLOCKING])[:1]
+
+
+def _end(fault: Hit, faults: Sequence[Hit], leaders: dict[str, str]) -> tuple[str, str]:
     """The sentence on the end of a fault, and the label of its mark."""
     assert fault.stop is not None
     others = [each for each in active(faults, fault.stop + 1, fault.stop) if each.start < fault.stop]
@@ -95,12 +145,12 @@ def _end(fault: Span, faults: Sequence[Span], leaders: dict[str, str]) -> tuple[
         return f"{listed(names)} continue{s}{still}", f"continue {' '.join(names)}"
     if fault.family in KILLS and fault.family != "members" and names:
         return f"{listed(names)} start{s} again", f"restart {' '.join(names)}"
-    what = "partition" if fault.family == "partition" else f"fault {plain(fault.family)}"
+    what = _NOUNS.get(fault.family, f"fault {plain(fault.family)}")
     targets = plain(fault.detail.partition(" (")[0].partition(", released")[0] or " ".join(fault.targets))
     return f"The {what} ends{targets and f': {targets}'}", f"end of {fault.family}"
 
 
-def _by_weight(faults: Sequence[Span]) -> list[Span]:
+def _by_weight(faults: Sequence[Hit]) -> list[Hit]:
     """Stops and partitions first, then other faults on servers; of each kind, the latest first."""
     return sorted(faults, key=lambda each: (each.family not in _MOST_DISRUPTIVE, not each.targets, -each.start))
 

@@ -11,18 +11,17 @@ from splitbrain.checkers.linearizability.evidence.other_keys import ANOTHER_KEY,
 from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
-from splitbrain.nemesis.fault import Effect
 
 from ..clients import client_names
-from ..faults import active, spans
+from ..faults import active
 from ..server_record import ServerRecord
 from ..words import NO_CONNECTION, answer, clipped, counted, duration, error_of, is_timed_out, keyed_request, plain
-from .causes import with_again
 from .contacts import Contacts
-from .event_sentences import LATE, acknowledges, asks, with_name
-from .fault_steps import ENDS, Scene, fault_steps, suspects, with_details
+from .ending import ended
+from .event_sentences import LATE, acknowledges, asks, ends, waits, with_name
+from .fault_steps import Hit, Scene, deposing, hits_of, start_of, suspects
 from .roles import failovers, new_leaders, role_during
-from .story import MOST, UNTRIED, Mark, Sentence, Story
+from .story import MOST, Mark, Sentence, Story, by_time
 from .suspects import named_operations
 
 SYSTEM: Final = "system"
@@ -34,16 +33,30 @@ OPERATIONS, LEADERS = 6, 3
 _UNKNOWN: Final = Contacts()
 
 
-def sketch(
+def sketch(history: History, verdicts: Sequence[Verdict], servers: ServerRecord | None) -> Story | None:
+    """The finished story of the first evidence, from the history alone; None if no verdict names any operation."""
+    faults = hits_of(history, servers)
+    draft = draft_of_evidence(history, verdicts, servers, faults)
+    return draft and ended(draft, faults)
+
+
+def sketch_of_unserved(history: History, servers: ServerRecord | None, since: int | None) -> Story | None:
+    """The same for a system that did not recover."""
+    faults = hits_of(history, servers)
+    draft = draft_of_unserved(history, servers, since, faults)
+    return draft and ended(draft, faults)
+
+
+def draft_of_evidence(
     history: History,
     verdicts: Sequence[Verdict],
     servers: ServerRecord | None,
-    effects: Sequence[Effect] = (),
+    faults: Sequence[Hit],
     contacts: Contacts = _UNKNOWN,
     *,
     minimal: bool = False,
 ) -> Story | None:
-    """The story of the first evidence; None if no verdict names any operation.
+    """The operations of the first evidence, with the faults and the new leaders around them.
 
     `minimal` says that the failure needs all faults, so that as many are told as there is room for.
     """
@@ -54,10 +67,10 @@ def sketch(
     recorded = _recorded(evidence, history)
     shown = sorted(recorded, key=lambda each: (each.index == evidence.culprit, each.outcome == "ok"))[-OPERATIONS:]
     *others, wrong = shown
-    names, faults = client_names(history.operations, history.labels), with_details(spans(history.nemesis), effects)
-    told = [_operation(each, names[each.process], servers, contacts) for each in shown]
-    told = [replace(each, text=with_name(each.text, each.operation, evidence)) for each in told]
-    told[-1] = replace(told[-1], time=wrong.completed or wrong.invoked)  # the wrong answer comes last
+    names = client_names(history.operations, history.labels)
+    told = [with_name(_operation(each, names[each.process], servers, contacts), evidence) for each in shown]
+    answered = told[-1].halves[1].time if told[-1].halves else wrong.completed or wrong.invoked
+    told[-1] = replace(told[-1], time=answered)  # the wrong answer comes last
 
     missed = max(others, key=lambda each: each.invoked, default=wrong)
     first, last = min(each.invoked for each in shown), max(each.completed or each.invoked for each in shown)
@@ -68,21 +81,24 @@ def sketch(
     failover = leaders[-1].time if leaders else None
     scene = Scene(first, min(missed.invoked, wrong.invoked), last, server, failover, is_alone=not others)
     chosen = dict.fromkeys((*suspects(faults, scene), *(reversed(active(faults, 0, last)) if minimal else ())))
-    steps = [list(fault_steps(each, faults, servers, last)) for each in chosen]
-    added = _fitting([*steps[:1], *([each] for each in reversed(leaders)), *steps[1:]], MOST - len(told))
+    starts = [[start_of(each)] for each in chosen]
+    changes = [[*map(start_of, deposing(faults, servers, each)), each] for each in reversed(leaders) if servers]
+    added = _fitting([*starts[:1], *changes, *starts[1:]], max(LEADERS, MOST - len(told)))
 
-    in_story = [fault for fault, (start, *_) in zip(chosen, steps, strict=True) if start in added]
-    left_out = len(set(active(faults, first, last)).difference(in_story))
+    left_out = sum(start_of(each) not in added for each in active(faults, first, last))
     notes = (
         f"The evidence has {len(recorded):,} operations; {len(shown)} are shown." * (len(recorded) > len(shown)),
-        UNTRIED * bool(in_story),
         f"The steps leave out {counted(left_out, 'other fault')} of that time." * bool(left_out),
     )
-    return Story(sentences=_in_order(added, told), note=" ".join(filter(None, notes)))
+    return Story(sentences=by_time((*told, *added)), note=" ".join(filter(None, notes)))
 
 
-def sketch_of_unserved(
-    history: History, servers: ServerRecord | None, since: int | None, contacts: Contacts = _UNKNOWN
+def draft_of_unserved(
+    history: History,
+    servers: ServerRecord | None,
+    since: int | None,
+    faults: Sequence[Hit],
+    contacts: Contacts = _UNKNOWN,
 ) -> Story | None:
     """The story of a system that did not recover: the server at which clients failed longest, and its last fault.
 
@@ -99,17 +115,18 @@ def sketch_of_unserved(
     [(server, _)] = wasted.most_common(1)
     received = [each for each in late if servers.asked[each.index] == server]
     failed = [each for each in received if each.outcome != "ok"]
-    first, faults = failed[0], spans(history.nemesis)
+    first = failed[0]
     request = _operation(first, client_names(history.operations, history.labels)[first.process], servers, contacts)
-    hits = [each for each in active(faults, 0, first.invoked) if server in each.targets][-1:]
-    steps = [step for each in hits for step in fault_steps(each, faults, servers, first.invoked)]
-    began = hits[0].start if hits else first.invoked
+    hits = [each for each in active(faults, 0, first.invoked) if server in each.targets]
+    harmful = [each for each in hits if each.harms_files]
+    steps = [start_of(each) for each in dict.fromkeys((*harmful[-1:], *hits[-1:]))]
+    began = hits[-1].start if hits else first.invoked
     steps += [each for each in new_leaders(servers, faults) if began <= each.time <= first.invoked][-LEADERS:]
     name = plain(server, 40)
     note = f"From then on, {len(failed):,} of {counted(len(received), 'request')} to {name} did not succeed."
     if hits:
-        note += f" The fault shown is the last that hit {name}. {UNTRIED}"
-    return Story(sentences=_in_order(steps, [request]), note=note)
+        note += f" No later fault hit {name} before that request."
+    return Story(sentences=by_time((*steps, request)), note=note)
 
 
 def _recorded(evidence: Evidence, history: History) -> list[Operation]:
@@ -124,35 +141,45 @@ def _fitting(groups: Iterable[Sequence[Sentence]], room: int) -> list[Sentence]:
     """The sentences of the groups that fit whole. Earlier groups are more important."""
     kept: list[Sentence] = []
     for group in groups:
-        kept += group if len(kept) + len(group) <= room else ()
+        new = [each for each in group if each not in kept]
+        kept += new if len(kept) + len(new) <= room else ()
     return kept
-
-
-def _in_order(circumstances: Sequence[Sentence], operations: Sequence[Sentence]) -> tuple[Sentence, ...]:
-    """All sentences by time. Of two faults, the end of one is told before the start of the other at the same time."""
-    ordered = sorted(circumstances, key=lambda each: (each.time, not each.marks[0].label.startswith(ENDS)))
-    return tuple(sorted((*with_again(ordered), *operations), key=lambda each: each.time))
 
 
 def _operation(operation: Operation, client: str, servers: ServerRecord | None, contacts: Contacts) -> Sentence:
     server = "" if servers is None else plain(servers.asked.get(operation.index, ""), 40)
-    text, end = f"{client} {asks(operation)}", operation.completed
-    if servers is not None and server:
-        text += f" at {server}{role_during(servers, server, operation.invoked, end or operation.invoked)}"
-    silence, error = _silence(operation, contacts), error_of(operation)
-    text += f", and {silence}" if silence else f", {'which' if server else 'and the system'} {acknowledges(operation)}"
-    if operation.outcome == "fail" and not silence and end is not None and end - operation.invoked >= LATE:
-        text += f" {duration(end - operation.invoked)} later"
-    if error and operation.outcome != "ok":
-        text += error.removeprefix(silence.removeprefix("gets ")) if _repeats(error, silence) else f": {error}"
+    end, silence = operation.completed, _silence(operation, contacts)
+    named = server + role_during(servers, server, operation.invoked, end or operation.invoked) if servers else ""
+    outcome = _outcome(operation, silence)
+    who = "and" if silence else "which" if server else "and the system"
+    text = f"{client} {asks(operation)}{named and f' at {named}'}, {who} {outcome}"
     lane, asked = server or SYSTEM, clipped(keyed_request(operation), 44)
     request = Mark(
         time=operation.invoked, kind="message", sender=client, node=lane, label=asked, operation=operation.index
     )
-    marks = [request]
-    if end is not None and not silence:
-        marks.append(replace(request, time=end, sender=lane, node=client, label=clipped(answer(operation, 200), 40)))
-    return Sentence(time=operation.invoked, node=lane, text=text, operation=operation.index, marks=tuple(marks))
+    whole = Sentence(time=operation.invoked, node=lane, text=text, operation=operation.index, marks=(request,))
+    if end is None or silence:
+        return whole
+    # If only the client's time is known, a fault may have hit the server since it answered.
+    sent = contacts.answered_at(server, operation)
+    source = f": {server}" if sent else f" with a reply{server and f' from {server}'}, which"
+    reply = replace(request, time=sent or end, sender=lane, node=client, label=clipped(answer(operation, 200), 40))
+    halves = (
+        Sentence(time=operation.invoked, node=client, text=waits(client, operation, named)),
+        Sentence(time=reply.time, node=lane if sent else client, text=f"{ends(client, operation)}{source} {outcome}"),
+    )
+    return replace(whole, marks=(request, reply), halves=halves)
+
+
+def _outcome(operation: Operation, silence: str) -> str:
+    """Such as `acknowledges it`, `refuses 2 s later: no leader` or `gets no answer`."""
+    text, error = silence or acknowledges(operation), error_of(operation)
+    took = (operation.completed or operation.invoked) - operation.invoked
+    if operation.outcome == "fail" and not silence and took >= LATE:
+        text += f" {duration(took)} later"
+    if error and operation.outcome != "ok":
+        text += error.removeprefix(silence.removeprefix("gets ")) if _repeats(error, silence) else f": {error}"
+    return text
 
 
 def _silence(operation: Operation, contacts: Contacts) -> str:
@@ -178,6 +205,7 @@ def _clue(operation: Operation, client: str, servers: ServerRecord, contacts: Co
     server, end = servers.asked.get(operation.index, ""), operation.completed
     if not server or end is None or operation.outcome != "ok":
         return
+    end = contacts.answered_at(server, operation) or end
     name, heard = plain(server, 40), contacts.unheard_since(server, operation)
     if operation.index in servers.unconfirmed:
         text, label = f"{name} answered {client} sooner than it could have asked a majority", "without a majority"

@@ -5,10 +5,11 @@ from typing import Final, Literal
 
 import msgspec
 
+from ..words import clipped
 from .steps import Step
 
 MOST: Final = 10
-"""How many sentences there are at most."""
+"""How many sentences a teller drafts at most. Answers and the ends of faults may be added to them."""
 
 NO_FAULT: Final = "No fault is needed for this failure."
 UNTRIED: Final = "It is not known whether the failure needs each of the faults in these steps."
@@ -43,6 +44,8 @@ class Sentence(msgspec.Struct, frozen=True, kw_only=True):
     `faults` are the numbers of the faults that caused it. An `aside` only helps to understand the other sentences. The
     sentence speaks of the `operation` with that index, or of the event at that `position`. `repeats` is the index of an
     operation that is carried out again here. `erases` says that a server gives up data on its disk here.
+
+    A drafted sentence on a request and its answer has the two as `halves`, in case a step comes between them.
     """
 
     time: int
@@ -55,6 +58,7 @@ class Sentence(msgspec.Struct, frozen=True, kw_only=True):
     repeats: int | None = None
     erases: bool = False
     marks: tuple[Mark, ...] = ()
+    halves: "tuple[Sentence, ...]" = ()
 
     @property
     def order(self) -> tuple[int, int]:
@@ -105,6 +109,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     `events` are the relevant events in detail, and `look_at` the positions of those to read first. `needs` are the
     numbers of the faults without which the run did not fail in this way. `states` are the variables of the servers at
     the end of a stall. `look_at` begins with the events in which an operation of the story has `raised` an exception.
+    `was_safe` says that a majority had the missed write in a synced file when it was acknowledged.
     """
 
     sentences: tuple[Sentence, ...]
@@ -117,13 +122,17 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     states: tuple[str, ...] = ()
     trails: tuple[Trail, ...] = ()
     raised: tuple[int, ...] = ()
+    needs_no_fault: bool = False
+    was_safe: bool = False
 
     @property
     def turning(self) -> int:
         """The number of the sentence after which the run was lost, counted from 1; 0 if that is not known."""
         if self.lost is None:
             return 0
-        return max((number for number, each in enumerate(self.sentences, 1) if each.time <= self.lost), default=0)
+        time = min((each.time for each in self.sentences if each.time >= self.lost), default=self.lost)
+        number = sum(each.time <= time for each in self.sentences)
+        return number if 1 < number < len(self.sentences) else 0  # The first and the last step turn nothing.
 
     @property
     def turn(self) -> str:
@@ -145,6 +154,17 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
 def told_at(step: Step, text: str) -> Sentence:
     """A sentence on the event of a step."""
     return Sentence(time=step.time, node=step.node, text=text, position=step.position)
+
+
+def note(time: int, server: str, text: str, label: str) -> Sentence:
+    """A sentence with a note at the server in the picture."""
+    mark = Mark(time=time, kind="note", node=server, label=clipped(label, 40), text=text)
+    return Sentence(time=time, node=server, text=text, marks=(mark,))
+
+
+def by_time(sentences: Iterable[Sentence]) -> tuple[Sentence, ...]:
+    """Each sentence once, in the order of time. Those of the same time keep their order."""
+    return tuple(sorted(dict.fromkeys(sentences), key=lambda each: each.time))
 
 
 def shortened(sentences: Sequence[Sentence], others: int = 0) -> tuple[Sentence, ...]:

@@ -7,10 +7,11 @@ from typing import Final
 
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 
-from .event_sentences import noun
+from .event_sentences import begins, noun
 from .events import Narrator
 from .services import is_control
-from .steps import Step
+from .state_changes import place
+from .steps import Change, Step
 from .story import Sentence, Story, shortened
 from .trace import HANDLED
 
@@ -39,7 +40,7 @@ def back_from(narrator: Narrator, node: str, time: int, finding: str) -> Story:
 
 
 def _earlier(narrator: Narrator, chain: Sequence[Step], finding: str) -> Iterator[Sentence]:
-    """When each server that the finding names began to lead, and when it was killed."""
+    """When each server that the finding names began to lead, when it was killed, and when it did the same."""
     trace, last, first = narrator.trace, chain[0], chain[-1]
     for node in trace.servers:
         if node != last.node and not re.search(rf"(?<!\w){re.escape(node)}(?!\w)", finding):
@@ -50,6 +51,23 @@ def _earlier(narrator: Narrator, chain: Sequence[Step], finding: str) -> Iterato
         killed = trace.killed(node, 0 if node == last.node else first.position, last.position)
         if killed is not None:
             yield _sentence(killed, narrator.brief(killed), aside=True)
+        if node != last.node:
+            yield from islice(_counterparts(narrator, node, last, finding), 1)
+
+
+def _counterparts(narrator: Narrator, node: str, last: Step, finding: str) -> Iterator[Sentence]:
+    """The steps in which another server passed the same number of the finding, such as a slot, in the same variable."""
+    numbers = [int(each) for each in re.findall(r"\b\d{1,18}\b", finding)]
+    reached = {(each.path, number) for each in last.changes for number in numbers if _passes(each, number)}
+    for step in reversed(narrator.trace.of(node, 0, last.position)):
+        for change in step.changes:
+            if any(path == change.path and _passes(change, number) for path, number in reached):
+                done = f"sets {place(change)} from {change.before} to {change.after}"
+                yield _sentence(step, f"{narrator.trace.server(step)} {begins(step)} and {done}", aside=False)
+
+
+def _passes(change: Change, number: int) -> bool:
+    return type(change.before) is int and type(change.after) is int and change.before < number <= change.after
 
 
 def _sent(step: Step, after: Step | None) -> list[str]:

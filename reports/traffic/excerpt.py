@@ -7,16 +7,20 @@ from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from typing import Final, Literal
 
+from msgspec.structs import replace
+
 from splitbrain.histories.operation import Operation
 from splitbrain.support.units import MILLISECOND
 
 from ..server_record import Entry
 from ..story.transfer import Transfer
 from ..times import TimeFormat
-from ..words import counted
+from ..words import clipped, counted
+from .exchanges import Exchange
 from .observations import FileCall, Traffic
 from .payloads import shape, shown
 from .trails import Sighting
+from .wording import reply_text, request_text
 
 MOST: Final = 700
 """The number of entries in an excerpt."""
@@ -53,8 +57,21 @@ class Interest:
     sightings: Sequence[Sighting] = ()
 
 
-def excerpt(traffic: Traffic, servers: Collection[str], interest: Interest, clock: TimeFormat) -> list[Entry]:
-    """The entries in the order of time. Their `rank` says which to keep for a shorter excerpt."""
+def excerpt(
+    traffic: Traffic,
+    servers: Collection[str],
+    interest: Interest,
+    clock: TimeFormat,
+    exchanges: Sequence[Exchange] = (),
+) -> list[Entry]:
+    """The entries in the order of time. Their `rank` says which to keep for a shorter excerpt.
+
+    A transfer that belongs to one of the `exchanges` is shown decoded.
+    """
+    decoded: defaultdict[object, list[Exchange]] = defaultdict(list)
+    for exchange in exchanges:
+        for transfer in dict.fromkeys(exchange.transfers):
+            decoded[transfer].append(exchange)
     places = dict(interest.sightings)
     ends = [time for each in interest.operations for time in (each.invoked, each.completed) if time is not None]
     breaks = sorted((interest.violation, *ends, *interest.faults))
@@ -70,20 +87,20 @@ def excerpt(traffic: Traffic, servers: Collection[str], interest: Interest, cloc
     wanted = _in_turn(
         (near(interest.violation, 3, 1), 4),
         (chain.from_iterable(_of_client(rows, times, each) for each in reversed(interest.operations)), 2),
-        (sorted(sighted, key=lambda place: [*places].index(rows[place].subject)), 2),
         (_in_turn(*((near(time, 1, 1), 1) for time in ends)), 3),
         (_rare(rows, servers, bisect_right(times, interest.violation)), 3),
         (chain.from_iterable(islice(near(time, 1, 1), 24) for time in earlier_faults), 2),
     )
     ranks: dict[int, int] = {}
-    for place in wanted:
+    for place in chain(sorted(sighted, key=lambda place: [*places].index(rows[place].subject)), wanted):
         ranks.setdefault(place, len(ranks))
         if len(ranks) == MOST:
             break
     entries, previous = [], -1
     for place in sorted(ranks):
         row = rows[place]
-        entries.append(_entry(row, places.get(row.subject), clock, ranks[place], omitted=place - previous - 1))
+        entry = _entry(row, places.get(row.subject), clock, ranks[place], omitted=place - previous - 1)
+        entries.append(_decoded(entry, decoded[row.subject]) if row.subject in decoded else entry)
         previous = place
     return entries
 
@@ -168,6 +185,16 @@ def _entry(row: _Row, focus: int | None, clock: TimeFormat, rank: int, omitted: 
         rank=rank,
         omitted=omitted,
     )
+
+
+def _decoded(entry: Entry, exchanges: Sequence[Exchange]) -> Entry:
+    """The entry with the requests or the replies that its bytes belong to."""
+    if entry.sender == exchanges[0].client:
+        texts = [request_text(each.request) for each in exchanges if each.request]
+    else:
+        texts = [reply_text(each.reply) for each in exchanges if each.reply]
+    remarks = filter(None, (f"connection {exchanges[0].connection}", entry.text))
+    return replace(entry, data=clipped("; ".join(texts), LONGEST) or entry.data, text="; ".join(remarks))
 
 
 def _of_call(call: FileCall, clock: TimeFormat) -> Iterator[str]:

@@ -4,6 +4,7 @@ import re
 from base64 import b64encode
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Final, NamedTuple, TypeAlias, TypeVar
 
 from splitbrain.histories.operation import Operation, Value
@@ -32,6 +33,13 @@ class Sighting(NamedTuple):
     start: int
 
 
+class Way(NamedTuple):
+    """The transfers to servers and the writes that have a value, each with the place of its bytes."""
+
+    sent: _Found
+    stored: dict[FileCall, re.Match[bytes]]
+
+
 @dataclass(frozen=True)
 class Follower:
     """Follows values up to the time `until`. `kills` has the times at which each of the servers was killed."""
@@ -41,14 +49,16 @@ class Follower:
     until: int
     clock: TimeFormat
 
+    def way(self, write: Operation, client: str) -> Way:
+        """Where the bytes of the value that a client wrote are found."""
+        value, since = written(write), write.invoked
+        sent = _search(value, [*_with_earlier_pieces(self._transfers)], since, self.until)
+        stored = _search(value, [(each.time, each.data, each) for each in self._writes], since, self.until)
+        return Way(self._handed_on(sent, client, since), stored)
+
     def follow(self, write: Operation, client: str) -> tuple[Trail, list[Sighting]] | None:
-        """The way of the value that a client wrote. None if its bytes are found nowhere, or cannot be told apart."""
-        traffic, since = self.traffic, write.invoked
-        transfers = sorted((*traffic.transfers, *traffic.undelivered), key=lambda each: each.sent)
-        writes = [each for each in traffic.file_calls if each.data]
-        sent = _search(written(write), [*_with_earlier_pieces(transfers)], since, self.until)
-        stored = _search(written(write), [(each.time, each.data, each) for each in writes], since, self.until)
-        sent = self._handed_on(sent, client, since)
+        """The same in words. None if the bytes are found nowhere, or cannot be told apart."""
+        (sent, stored), since = self.way(write, client), write.invoked
         is_passed_on = any(each.src != client for each in sent)
         if not is_passed_on and not stored:
             return None
@@ -64,13 +74,21 @@ class Follower:
             sightings += [Sighting(each, own[each].start()) for each in [*own][:1]]
         if not is_passed_on and len(self.kills) > 1:
             lines.append("They are not found in transfers between servers, which may encode the value in another way.")
-        cut_at = [each.sent for each in transfers if len(each.data) < each.size]
-        cut_at += [each.time for each in writes if len(each.data) < each.size]
+        cut_at = [each.sent for each in self._transfers if len(each.data) < each.size]
+        cut_at += [each.time for each in self._writes if len(each.data) < each.size]
         if any(since <= time <= self.until for time in cut_at):
             lines.append("Of some large transfers or writes, only the first bytes were searched.")
         value, begun = show(written(write), 40), self.clock.at(since)
         heading = f"The bytes of {value}, from {client}'s {keyed_request(write)} at {begun} to the violation"
         return Trail(heading, tuple(lines)), sightings
+
+    @cached_property
+    def _transfers(self) -> list[Transfer]:
+        return sorted((*self.traffic.transfers, *self.traffic.undelivered), key=lambda each: each.sent)
+
+    @cached_property
+    def _writes(self) -> list[FileCall]:
+        return [each for each in self.traffic.file_calls if each.data]
 
     def _handed_on(self, found: _Found, client: str, since: int) -> _Found:
         """The transfers to servers whose senders can know the value. In others, its bytes mean something else.

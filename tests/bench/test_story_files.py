@@ -8,9 +8,10 @@ import pytest
 import snapshot_stores
 
 from splitbrain import ContractError, Fault, Request, Test, run
-from splitbrain.bench.inquiry.inquiry import all_needed
 from splitbrain.bench.worlds.simulated.file_history import FileHistory
 from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.story.ending import Repeats, ended
+from splitbrain.reports.story.story import Story
 from splitbrain.reports.times import TimeFormat
 from splitbrain.systems.file_log import FileLog
 from splitbrain.systems.file_tree import GONE, ROOT, Entry
@@ -104,7 +105,7 @@ def test_the_history_of_files_agrees_with_what_a_restart_finds():
 
 def test_the_last_needed_faults_are_the_last_in_time():
     kills = [Effect(unit=n, family="kill", detail=f"s{n}", started=(9 - n) * 10**9, stopped=10**10) for n in range(4)]
-    note = all_needed(kills, TimeFormat(0))
+    note = ended(Story(sentences=()), [], Repeats(TimeFormat(0), minimal=kills)).note
     assert "s3" not in note
     assert note.index("s2") < note.index("s1") < note.index("s0")
 

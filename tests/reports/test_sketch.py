@@ -8,15 +8,15 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.data_types.queues import total_queue
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Outcome
-from splitbrain.nemesis.fault import Effect, Place
+from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.page import render
 from splitbrain.reports.picture import picture_of
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.story.contacts import Contacts
-from splitbrain.reports.story.sketch import sketch, sketch_of_unserved
-from splitbrain.reports.story.stops import at_power_failures, with_steps_at_place
-from splitbrain.reports.story.story import UNTRIED
+from splitbrain.reports.story.ending import ended
+from splitbrain.reports.story.fault_steps import hits_of
+from splitbrain.reports.story.sketch import draft_of_evidence, sketch, sketch_of_unserved
 from splitbrain.reports.story.transfer import Transfer
 
 
@@ -85,7 +85,7 @@ def test_a_system_that_did_not_recover_is_told_by_the_server_that_refuses_and_it
         (3, "n2 starts again"),
         (12, "process 1 reads x at n2, which refuses: no cluster"),
     ]
-    assert story.note.startswith("From then on, 2 of 2 requests to n2 did not succeed.")
+    assert "From then on, 2 of 2 requests to n2 did not succeed." in story.note
 
 
 def during(family: str, start: int, stop: int, *targets: str, unit: int = 0, detail: str = "") -> list[NemesisEvent]:
@@ -123,32 +123,11 @@ def test_a_leader_that_wakes_up_is_not_elected_and_its_early_answer_is_a_step() 
         "n2 (leader) is paused",
         "n1 reports that it is leader, after n2",
         "process 1 writes x = 2 at n1 (leader), which acknowledges it",
+        "process 2 reads x at n2, and waits",
         "n2 continues, and still acts as leader",
-        "process 2 reads x at n2, which answers 1",
+        "process 2's read x ends with a reply from n2, which answers 1",
         "n2 answered process 2 sooner than it could have asked a majority",
     ]
-
-
-@pytest.mark.parametrize(("fails_at", "told"), [(2600, [(2600, "n1 loses power")]), (3500, [])])
-def test_a_power_failure_is_told_when_it_happens_and_not_when_the_disk_stalls(fails_at: int, told: list) -> None:
-    history = build(STALE, nemesis=during("power", 2400, 4000, "n1"))
-    story = sketch(history, [judge(history, "lost write", [0, 1, 2])], replace(WAKING, roles=(), unconfirmed=()))
-    assert story is not None
-    _, write, *steps, _ = at_power_failures(story, [(Effect(unit=0, family="power"), fails_at * MS)]).sentences
-    assert (write.operation, [(each.time // MS, each.text) for each in steps]) == (1, told)
-
-
-@pytest.mark.parametrize("points", [1, 2])
-def test_the_fault_at_the_place_is_a_step_and_is_needed_only_if_it_alone_repeats_the_failure(points: int) -> None:
-    history = build(STALE, nemesis=during("partition", 2600, 2700, "n3", unit=2))
-    place = Place(server="n1", site="", operation="", words="before it synced `log`", in_recovery=False)
-    kills = [Effect(unit=n, family="kill", started=n * MS, detail="n1", place=place) for n in range(points)]
-    story = sketch(history, [judge(history, "stale read", [0, 1, 2])], WAKING)
-    assert story is not None
-    story = with_steps_at_place(story, kills, blamed=1)
-    assert story.sentences[0].text == "n1 is killed before it synced `log`"
-    needed = "Repeats have shown that the failure needs the fault at that place."
-    assert story.note == (f"{needed} It is not known whether it needs the other faults." if points == 1 else UNTRIED)
 
 
 def test_each_server_has_a_lane_and_the_wrong_answer_stands_at_its_server() -> None:
@@ -165,7 +144,7 @@ def test_each_server_has_a_lane_and_the_wrong_answer_stands_at_its_server() -> N
 def test_an_answer_without_data_from_another_server_is_a_step(heard: int, is_alone: bool) -> None:
     history, servers = build(STALE), replace(WAKING, unconfirmed=())
     contacts = Contacts(servers.names, [transfer("n1", "n2", heard), transfer("c2", "n2", 2901)])
-    story = sketch(history, [judge(history, "stale read", [0, 1, 2])], servers, contacts=contacts)
+    story = draft_of_evidence(history, [judge(history, "stale read", [0, 1, 2])], servers, [], contacts)
     assert story is not None
     clue = "n2 answered process 2 on its own: nothing had arrived from another server for 2.11 s"
     assert (story.sentences[-1].text == clue) == is_alone
@@ -175,9 +154,10 @@ def test_the_torn_write_and_its_restart_are_told_among_many_faults() -> None:
     others = [each for n in range(1, 6) for each in during("partition", 2600 + 50 * n, 2640 + 50 * n, "n3", unit=n)]
     history = build(STALE, nemesis=[*during("power", 2510, 2600, "n1"), *others])
     torn = Effect(unit=0, family="power", detail="n1 (unsynced changes of n1/log (torn: 1 of 2 sectors) lost)")
-    story = sketch(history, [judge(history, "lost write", [0, 1, 2])], WAKING, [torn])
-    assert story is not None
-    told = "\n".join(story.lines())
+    faults = hits_of(history, WAKING, [torn])
+    draft = draft_of_evidence(history, [judge(history, "lost write", [0, 1, 2])], WAKING, faults)
+    assert draft is not None
+    told = "\n".join(ended(draft, faults).lines())
     assert "unsynced changes of n1/log (torn: 1 of 2 sectors).\n" in told
     assert ". n1 starts again.\n" in told
     assert told.endswith("The steps leave out 4 other faults of that time.")

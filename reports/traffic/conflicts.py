@@ -1,0 +1,74 @@
+"""Finds exchanges that came between each other on the same rows or keys."""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from .accesses import accesses_of
+from .chains import Chains
+from .exchanges import Exchange
+
+NEARBY: Final = 20
+"""So many statements before a write are searched for its read, and so many writes for its rival."""
+
+
+class Race(NamedTuple):
+    """A `write` came after a `read` of the same rows, but the `rival` changed them in between."""
+
+    read: Exchange
+    rival: Exchange
+    write: Exchange
+
+    @property
+    def loses_update(self) -> bool:
+        return any(each.overwrites for each in accesses_of(self.write.request))
+
+
+def conflict(one: Exchange, other: Exchange) -> bool:
+    """Whether they may concern the same row or key, and one of them writes it."""
+    pairs = ((a, b) for a in accesses_of(one.request) for b in accesses_of(other.request))
+    return one.server == other.server and any(a.conflicts_with(b) for a, b in pairs)
+
+
+def writes(exchange: Exchange) -> bool:
+    """Whether it asks for a change of rows or keys."""
+    return any(each.writes for each in accesses_of(exchange.request))
+
+
+def has_changed(exchange: Exchange) -> bool:
+    """Whether it is a write that hit a row, and whose transaction is known to have committed."""
+    last = exchange.transaction[-1]
+    if not (exchange.reply and last.reply and last.request and exchange.has_succeeded and last.has_succeeded):
+        return False
+    has_missed = re.search(r"^[A-Z 0]+ 0$|, 0 affected", exchange.reply.status) or last.reply.rows == ((None,),)
+    is_undone = last.reply.in_transaction or "ROLLBACK" in (last.reply.status, last.request.text.upper())
+    return not has_missed and not is_undone and writes(exchange)
+
+
+def lifetime(exchange: Exchange) -> tuple[int, int]:
+    """From when to when its transaction lasted."""
+    return exchange.transaction[0].sent, exchange.transaction[-1].end
+
+
+def read_before(write: Exchange, chains: Chains) -> Exchange | None:
+    """The read of the same rows on which a write probably rests."""
+    for cause, _ in zip(chains.causes(write), range(NEARBY), strict=False):
+        if conflict(cause, write):
+            return None if writes(cause) else cause
+    return None
+
+
+def races(changes: Sequence[Exchange], chains: Chains) -> Iterator[Race]:
+    """The races between these writes."""
+    ordered = sorted(changes, key=lambda each: each.end)
+    for place, write in enumerate(ordered):
+        if (read := read_before(write, chains)) is not None:
+            for rival in ordered[max(0, place - NEARBY) : place]:
+                is_unseen = rival.transaction is not write.transaction and lifetime(rival)[1] > read.end
+                if is_unseen and conflict(read, rival) and not _has_waited(read):
+                    yield Race(read, rival, write)
+
+
+def _has_waited(read: Exchange) -> bool:
+    """A read that locks its rows sees a commit whose answer may leave a moment later."""
+    return len(read.transaction) > 1 and read.request is not None and "FOR UPDATE" in read.request.text.upper()

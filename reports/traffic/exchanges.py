@@ -1,0 +1,106 @@
+"""Pairs the decoded requests and replies of a run, and notes when each was sent and when it arrived."""
+
+from collections import defaultdict, deque
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from ..story.event_sentences import LATE
+from ..story.transfer import Transfer
+from .observations import Traffic
+from .protocols.conversation import Conversation
+from .protocols.messages import Reply, Request
+
+
+@dataclass(eq=False)
+class Exchange:
+    """A request of the `client` and the reply of the `server`. A pushed reply has no request.
+
+    The request was `sent` and `arrived`, and the reply was `answered` and `returned`; None is never (nanoseconds).
+    `transaction` has all exchanges of its transaction, or only this one. `transfers` have carried its bytes.
+    """
+
+    connection: int
+    client: str
+    server: str
+    request: Request | None
+    sent: int
+    arrived: int | None = None
+    reply: Reply | None = None
+    answered: int | None = None
+    returned: int | None = None
+    transaction: list["Exchange"] = field(default_factory=list, repr=False)
+    transfers: list[Transfer] = field(default_factory=list, repr=False)
+
+    @property
+    def is_handshake(self) -> bool:
+        return self.request is not None and self.request.is_handshake
+
+    @property
+    def is_http(self) -> bool:
+        return self.request is not None and self.request.language == "http"
+
+    @property
+    def has_succeeded(self) -> bool:
+        return self.reply is not None and not self.reply.is_error
+
+    @property
+    def is_disturbed(self) -> bool:
+        """Whether it failed, was slow, or got no answer."""
+        return not self.has_succeeded or self.returned is None or self.returned - self.sent >= LATE
+
+    @property
+    def end(self) -> int:
+        """The last time at which its server is known to have had it."""
+        return self.answered or self.arrived or self.sent
+
+
+def exchanges_of(traffic: Traffic) -> list[Exchange]:
+    """The exchanges of all connections that can be decoded, in the order of sending."""
+    connections: defaultdict[int, list[tuple[Transfer, int | None]]] = defaultdict(list)
+    fates = (*((each, each.arrived) for each in traffic.transfers), *((each, None) for each in traffic.undelivered))
+    for transfer, arrived in sorted(fates, key=lambda fate: fate[0].sent):
+        if transfer.connection:
+            connections[transfer.connection].append((transfer, arrived))
+    found = [each for transfers in connections.values() for each in _in_transactions([*_paired(transfers)])]
+    return sorted(found, key=lambda each: each.sent)
+
+
+def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchange]:
+    """The exchanges of one connection. If its decoding ends, open requests are left out: their fate is not known."""
+    conversation = Conversation()
+    waiting: deque[Exchange] = deque()
+    pieces: list[Transfer] = []
+    for transfer, arrived in transfers:
+        pieces.append(transfer)
+        messages = conversation.feed(transfer.data, from_client=transfer.src == transfer.dialler)
+        for message in messages:
+            if isinstance(message, Request):
+                exchange = Exchange(transfer.connection, transfer.src, transfer.dst, message, transfer.sent, arrived)
+                waiting.append(exchange)
+            else:
+                if message.is_pushed:
+                    waiting.appendleft(Exchange(transfer.connection, transfer.dst, transfer.src, None, transfer.sent))
+                exchange = waiting[0]
+                exchange.reply, exchange.answered, exchange.returned = message, transfer.sent, arrived
+                if not message.is_partial:
+                    yield waiting.popleft()
+            exchange.transfers += pieces
+        if messages:
+            pieces = []
+        if conversation.is_opaque or len(transfer.data) < transfer.size:
+            return
+    yield from waiting
+
+
+def _in_transactions(exchanges: Sequence[Exchange]) -> Sequence[Exchange]:
+    """Gives each exchange of one connection its `transaction`."""
+    members: list[Exchange] = []
+    for each in exchanges:
+        if each.request is None or each.is_handshake:
+            each.transaction = [each]
+            continue
+        members.append(each)
+        each.transaction = members
+        goes_on = each.reply.in_transaction if each.reply else len(members) > 1
+        members = members if goes_on else []
+    return exchanges
