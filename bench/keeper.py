@@ -6,7 +6,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from splitbrain.checkers.checker import Checker
 from splitbrain.checkers.verdict import Verdict
@@ -48,16 +48,18 @@ def write_finished(
     history: History,
     verdicts: Sequence[Verdict],
     checkers: Sequence[Checker],
-) -> Path:
-    """Write the history, the results and the report of a run that is over. Returns its directory."""
+) -> tuple[Path, RunRecord]:
+    """Write the history, the results and the report of a run that is over. Returns its directory and its record."""
     from splitbrain.reports.page import render  # Most runs do without Jinja.
 
     place = RunDirectory(wanted, recorded, plan)
+    if recorded.test.plan or recorded.test.requests:  # No command line can hold these.
+        record = replace(record, command=replay_command(place.path))
     place.journal.close()
     place.write_bytes(HISTORY, [jsonl.write(history)])
     place.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
     place.write(REPORT, render(record, history, verdicts, run_id=_to_shrink(recorded), checkers=checkers))
-    return place.path
+    return place.path, record
 
 
 def _to_shrink(recorded: Recorded) -> str:

@@ -21,6 +21,12 @@ LOST, STALE, UNDECIDED = "lost write", "stale read", "stale read or lost write"
 MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
 """The names for a read that misses a write. Later reads decide between them."""
 
+EXCUSED: Final = "excused: "
+"""The start of a warning that gives the reason why a failure does not count. Such a warning is always printed."""
+DOUBTED: Final = "it fails only with "
+"""The start of the sentence of a run that is unknown, because its failure may be due to a risky move of the search."""
+UNWEIGHED: Final = "the search had skipped time or used large values, and no repeat has ruled these out as the cause"
+
 
 class Graded(Protocol):
     """A run with its grade and its verdicts."""
@@ -71,6 +77,12 @@ class Failure:
         if self.kind == "check":
             return 2 * len(other._words & self._words) >= len(other._words)
         return bool(self.anomaly) or other.cause == self.cause
+
+    def resembles(self, other: "Failure | None") -> bool:
+        """Whether the failures are the same, as far as runs with different requests can show that."""
+        if other is None or other.finder != self.finder:
+            return False
+        return other.anomaly == self.anomaly or {other.anomaly, self.anomaly} <= {*MISSED_WRITES}
 
     @property
     def _words(self) -> set[str]:

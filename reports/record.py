@@ -117,6 +117,12 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     assertions: tuple[Assertion, ...] = ()
     place: str = ""
     carried_on: str = ""
+    cut_short: bool = False
+    """Whether the run was interrupted. If it had failed by then, that is its grade."""
+
+    @property
+    def is_complete(self) -> bool:
+        return not self.cut_short and self.grade != "interrupted"
 
     @property
     def faults_begun(self) -> int:

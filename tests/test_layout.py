@@ -19,6 +19,7 @@ ORDERS = {
     "bench": (
         *(
             "exits",
+            "aftermath",
             "definition",
             "workloads",
             "worlds",
@@ -29,6 +30,7 @@ ORDERS = {
             "inquiry",
             "keeper",
             "run",
+            "second_failures",
         ),
         *("shrinking", "aiming", "exploring", "campaign", "labs", "suites", "serving", "cli"),
     ),

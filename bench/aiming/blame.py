@@ -1,64 +1,33 @@
 """Finds the aimed faults that a failure needs, by repeats of its run. The last fault before it is only a suspect.
 
-no aimed fault      If the moves alone fail, the failure has no place. It may be due to skipped time.
+no aimed fault      If the moves alone fail, the failure has no place.
 the suspect alone   If that fails, its site is the place.
 the first n faults  Otherwise the smallest n that fails names the next suspect.
 """
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
 from dataclasses import replace as changed
-from typing import Any, Final
 
 from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.nemesis.plan import Aim, Move
-from splitbrain.reports.failure import cause
+from splitbrain.nemesis.plan import Move
+from splitbrain.reports.failure import fails_alike, failure_of
 
-from ..definition.test import Test
 from ..driving.replay_command import command
 from ..driving.result import with_place
 from ..run import RunResult
-
-MINDS_IDLE: Final = (
-    "the system fails whenever time is skipped, perhaps because a lease, a deadline or a time to live runs out. "
-    "That is not counted as a failure, and the search skips no more time. With skipped time"
-)
+from .risks import SKIPPED_TIME, Run, aim_of, faults_before_failure, with_aim
 
 
-@dataclass(frozen=True)
-class Blamed:
-    """The simplest aimed run that fails as the first one did. Its aim names the place, if the failure has one.
-
-    With `minds_idle` the system fails whenever time is skipped, and `result` is that of the run without skipped time.
-    """
-
-    result: RunResult
-    minds_idle: bool = False
-
-
-def blame(result: RunResult, run: Callable[[Test], RunResult]) -> Blamed:
-    """`result` is that of an aimed run that has failed. Raises KeyboardInterrupt if a repeat is interrupted."""
+def blame(result: RunResult, run: Run) -> RunResult:
+    """The simplest aimed run that fails as this one did. Its aim names the place, if the failure has one."""
     repeats = _Repeats(result, run)
     # The control has a power failure at no particular point, if the run has any at points.
     blackout: tuple[Move, ...] = ("blackout",) if repeats.aim.at_syncs == "power" else ()
     all_moves = tuple(dict.fromkeys((*repeats.aim.moves, *blackout)))
     control = repeats.failing(most=0, tried=(), spared=(), moves=all_moves)
-    if control is None:
-        return _with_place(result, repeats)
-    moves = tuple(move for move in all_moves if move != "idle")
-    if moves == all_moves:
-        return Blamed(control)
-    without_idle = repeats.failing(most=0, tried=(), spared=(), moves=moves)
-    if without_idle is not None:
-        return Blamed(without_idle)
-    # The server may have a deadline, a lease or a certificate that has run out. That is no bug.
-    again = repeats.result(moves=moves)
-    found = blame(again, run) if again.found_by else Blamed(again)
-    warning = f"{MINDS_IDLE}: {control.record.sentence}"
-    record = replace(found.result.record, warnings=(warning, *found.result.record.warnings))
-    return Blamed(changed(found.result, record=record), minds_idle=True)
+    return _with_place(result, repeats) if control is None else control
 
 
 def family_of_last_move(result: RunResult) -> str:
@@ -66,44 +35,38 @@ def family_of_last_move(result: RunResult) -> str:
 
     A move may have several faults, such as kills during a partition. The one that began first stands for it.
     """
-    failed = _time_of_failure(result)
-    moves = (each for each in result.record.effects if each.place is None)
-    begun = [each for each in moves if each.started is not None and each.started <= failed]
-    if not begun:
+    failure = failure_of(result)
+    begun = [each for each in faults_before_failure(result) if each.place is None]
+    if failure is None or not begun:
         return ""
     begun.sort(key=lambda each: each.started or 0)
-    active = (each for each in begun if each.stopped is None or each.stopped >= failed)
+    active = (each for each in begun if each.stopped is None or each.stopped >= failure.time)
     return next(active, begun[-1]).family
 
 
 class _Repeats:
     """Repeats a run with changes to its aim."""
 
-    def __init__(self, result: RunResult, run: Callable[[Test], RunResult]) -> None:
-        assert result.plan.aim is not None
-        self.aim = result.plan.aim
+    def __init__(self, result: RunResult, run: Run) -> None:
+        # A repeat that skipped more time than the run could fail at a deadline, and so hide the bug.
+        has_skipped = SKIPPED_TIME.came_before_failure(result)
+        self._test = result.test if has_skipped else SKIPPED_TIME.without(result.test)
+        self.aim = aim_of(self._test)
         self._first = result
         self._run = run
 
-    def result(self, **changes: Any) -> RunResult:
-        result = self._run(_with_aim(self._first, replace(self.aim, **changes)))
-        if result.interrupted or result.grade == "interrupted":
-            raise KeyboardInterrupt
-        return result
-
-    def failing(self, **changes: Any) -> RunResult | None:
-        """The repeat, if it fails in the same way. A lost write may show as any anomaly of the same checker."""
-        result, first = self.result(**changes), self._first
-        is_same = cause(result) == cause(first) if first.grade == "crashed" else result.found_by == first.found_by
-        return result if is_same else None
+    def failing(self, **changes: object) -> RunResult | None:
+        """The repeat, if it fails in the same way."""
+        result = self._run(with_aim(self._test, **changes))
+        return result if fails_alike(self._first, result) else None
 
 
-def _with_place(result: RunResult, repeats: _Repeats) -> Blamed:
+def _with_place(result: RunResult, repeats: _Repeats) -> RunResult:
     faults = _aimed_faults(result)
     if not faults:  # The moves have failed, but only in a later round.
-        return Blamed(result)
-    guess = max(1, sum((each.started or 0) <= _time_of_failure(result) for each in faults))
-    if alone := _alone(faults[:guess], repeats):
+        return result
+    guess = max(1, sum(each.place is not None for each in faults_before_failure(result)))
+    if (alone := _alone(faults[:guess], repeats)) is not None:
         return alone
     passes, fails = 0, len(faults)
     likeliest = iter((guess - 1, guess, guess - 2))
@@ -113,10 +76,11 @@ def _with_place(result: RunResult, repeats: _Repeats) -> Blamed:
             fails, result = count, shorter
         else:
             passes = count
-    return (fails != guess and _alone(faults[:fails], repeats)) or _blaming(result, _suspects(faults[:fails])[-1])
+    alone = None if fails == guess else _alone(faults[:fails], repeats)
+    return _blaming(result, _suspects(faults[:fails])[-1]) if alone is None else alone
 
 
-def _alone(faults: Sequence[Effect], repeats: _Repeats) -> Blamed | None:
+def _alone(faults: Sequence[Effect], repeats: _Repeats) -> RunResult | None:
     """The run that stops a server only at the site of the last of these faults, if it fails."""
     for sites in _suspects(faults):
         result = repeats.failing(only=sites, most=len(sites), tried=(), spared=())
@@ -134,27 +98,13 @@ def _suspects(faults: Sequence[Effect]) -> list[tuple[str, ...]]:
     return [(last.site,)]
 
 
-def _blaming(result: RunResult, sites: tuple[str, ...]) -> Blamed:
+def _blaming(result: RunResult, sites: tuple[str, ...]) -> RunResult:
     """The result as a run with this blame in its aim would give it."""
-    assert result.plan.aim is not None
-    test = _with_aim(result, replace(result.plan.aim, blamed=sites))
+    test = with_aim(result.test, blamed=sites)
     assert test.plan is not None
     record = replace(with_place(result.record, len(sites)), command=command(test))
-    return Blamed(changed(result, test=test, plan=test.plan, record=record))
-
-
-def _with_aim(result: RunResult, aim: Aim) -> Test:
-    return replace(result.test, plan=replace(result.plan, aim=aim))
+    return changed(result, test=test, plan=test.plan, record=record)
 
 
 def _aimed_faults(result: RunResult) -> list[Effect]:
     return [effect for effect in result.record.effects if effect.place is not None]
-
-
-def _time_of_failure(result: RunResult) -> int:
-    """When the failure first showed, as far as that is known."""
-    record = result.record
-    crashes = (crash.time for crash in record.crashes if not crash.excuse)
-    proofs = (evidence for verdict in result.verdicts for evidence in verdict.evidence)
-    answers = (max(each.completed or each.invoked for each in proof.operations) for proof in proofs if proof.operations)
-    return min((*crashes, *(finding.time for finding in record.findings), *answers), default=record.ended_at)

@@ -19,5 +19,4 @@ def sites_of(result: RunResult) -> RunSites | None:
         blamed=() if aim is None else aim.blamed,
         needs_earlier_faults=aim is not None and bool(aim.blamed) and not aim.only,
         has_sites=bool(result.file_operations),
-        minds_idle=any(crash.excuse == "idle" for crash in record.crashes),
     )

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from math import inf
 from pathlib import Path
 from typing import Final
 
@@ -18,6 +19,12 @@ from ..directories.directory import explained
 from ..directories.names import SITES
 
 FORMAT: Final = 1
+MAY_REST: Final = ("partition", "power")
+RESTING_RUNS: Final = 3
+"""If a move of one of these families fails without a site, so many runs do without the family.
+
+A server with a stale read after each partition would otherwise fail in each run, before it comes to its rare sites.
+"""
 
 
 @dataclass
@@ -27,26 +34,26 @@ class SiteTable:
     tried: Counter[str] = field(default_factory=Counter)
     failing: set[str] = field(default_factory=set)
     unplaced: set[str] = field(default_factory=set)
-    """The causes of the failures that it could not trace to a site."""
-    masked_in: dict[str, int] = field(default_factory=dict)
-    """For each family of faults, the number of the last run in which a move of that family led to such a failure."""
-    may_idle: bool = True
-    """False once a server has failed or ended only because time was skipped."""
-    may_enlarge: bool = True
-    """False once the system has failed with large values although there was no fault."""
+    """The keys of the failures that it could not trace to a site."""
+    rests: dict[str, float] = field(default_factory=dict)
+    """For a risky move or a family of faults, the number of runs after which the search may use it again."""
     runs: int = 0
     has_sites: bool = False
     """Whether a server has changed a file in one of these runs."""
+
+    @property
+    def avoided(self) -> set[str]:
+        """The risky moves and the families of faults that the next run does without."""
+        return {name for name, until in self.rests.items() if self.runs < until}
 
     def add(self, run: RunSites) -> None:
         self.runs += 1
         self.tried.update(run.tried)
         self.failing.update(run.blamed[-1:])
         self.unplaced.update(filter(None, [run.unplaced]))
-        if run.masked_by:
-            self.masked_in[run.masked_by] = self.runs
-        self.may_idle &= not run.minds_idle
-        self.may_enlarge &= not run.minds_large_values
+        if run.masked_by in MAY_REST:
+            self.rests[run.masked_by] = self.runs + RESTING_RUNS
+        self.rests |= dict.fromkeys(run.avoided, inf)
         self.has_sites |= run.has_sites
 
 

@@ -57,7 +57,9 @@ def _calls(template: Template, test: Test, draw: random.Random) -> Calls:
     if singleton:
         once = Each([_request(singleton, numbers)])
         requests = Reserve((1, once), rest=requests) if anytime else once
-    return Calls(requests, tuple(partial(_request, name, numbers) for name in others), warms_up=not singleton)
+    probes = tuple(partial(_request, name, numbers) for name in others)
+    once_more = Each(probe() for probe in probes) if test.rules.tests_after_recovery else ()
+    return Calls(requests, probes, once_more, warms_up=not singleton)
 
 
 def _request(name: str, numbers: Iterator[int]) -> Request:

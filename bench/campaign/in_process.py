@@ -12,7 +12,10 @@ from .row import NOT_STARTED, Row
 class Here:
     """This process. `interrupted` says whether the user did not wait for the end of the last test and its judgement."""
 
-    def __init__(self, progress: Callable[[Progress], None] | None = None) -> None:
+    def __init__(
+        self, progress: Callable[[Progress], None] | None = None, early: Callable[[Row], None] = lambda _: None
+    ) -> None:
+        self._early = early
         self.interrupted = False
         self._progress = progress
         self._job: Job | None = None
@@ -40,7 +43,7 @@ class Here:
         if job is None:
             return []
         try:
-            return [carry_out(job, self._progress, self._look)]
+            return [carry_out(job, self._progress, self._look, self._early)]
         except Exception as error:
             if isinstance(error, SplitbrainError | OSError) and (job.number == 0 or job.alone):
                 raise

@@ -8,25 +8,27 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError
 from splitbrain.reports.cause import alike
-from splitbrain.reports.failure import cause, cause_formerly
+from splitbrain.reports.failure import cause, cause_formerly, first_sign
 from splitbrain.reports.sites import RunSites
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 
+from ..aftermath import Aftermath
+from ..aiming.aimed_run import AimedRun
 from ..aiming.run_sites import sites_of
-from ..definition.test import Test, run_id
+from ..definition.test import Test
 from ..driving.replay_command import command, replay_command
-from ..run import Progress, Recording, RunResult, keep, run
+from ..run import Progress, Recording, RunResult, run
+from ..second_failures import SecondFailures
 from ..worlds.choice import kind_of_test
-from .row import ERROR, NOT_STARTED, Arcs, Row
+from .row import ERROR, NOT_STARTED, Arcs, Repeat, Row
 
 OUT_OF_TIME: Final = "the time of the campaign ran out"
-NOT_PLACED: Final = "the search for the place of this failure was interrupted; to find the place, search again"
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):
@@ -36,7 +38,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
     With `coverage`, its row has the arcs that the system's code took. A kept run that fails is shrunk for at most
     `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`. With `blames`, an
-    aimed run that fails is replaced by the simplest one that does so too, unless its cause is among the `unplaced`.
+    aimed run that fails is replaced by the simplest one that does so too, unless its key is among the `unplaced`.
     """
 
     number: int = 0
@@ -59,99 +61,134 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def carry_out(
-    job: Job, progress: Callable[[Progress], None] | None = None, tell: Callable[[RunResult], None] | None = None
+    job: Job,
+    progress: Callable[[Progress], None] | None = None,
+    tell: Callable[[RunResult], None] | None = None,
+    early: Callable[[Row], None] = lambda _: None,
 ) -> Row:
     """Run the test in this process. A system that does not start is graded so, an interrupted run too.
 
-    `tell` is given the result, if there is one. Raises as `splitbrain.run` does for anything else.
+    `tell` is given the result, if there is one. `early` gets the row of a failure as soon as that is known, and again
+    when it changes. Until then, anything else raises as in `splitbrain.run`.
     """
+    work = _Work(job, progress, early)
     if not job.coverage:
-        return _timed(job, progress, tell)
+        return work.finish(tell)
     from .tracing import traced  # coverage.py is slow to load
 
     arcs: Arcs = {}
     with traced(job.test, arcs):
-        row = _timed(job, progress, tell)
+        row = work.finish(tell)
     return replace(row, arcs=arcs)
 
 
-def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable[[RunResult], None] | None) -> Row:
-    started, begun, cpu = time.time(), time.monotonic(), processor_time()
-    try:
-        result, sites = _aimed_run(job, progress) if job.blames else _run(job, progress)
-    except ContractError as error:
-        row = without_result(job, NOT_STARTED, str(error))
-    else:
-        row = _row(job, result, sites)
+class _Work:
+    """A job while it runs."""
+
+    def __init__(self, job: Job, progress: Callable[[Progress], None] | None, early: Callable[[Row], None]) -> None:
+        self._job, self._progress, self._early = job, progress, early
+        self._started, self._begun, self._cpu = time.time(), time.monotonic(), processor_time()
+        self._result: RunResult | None = None
+        self._aimed: AimedRun | None = None
+        self._seconds = SecondFailures()
+        self._repeats = 0
+
+    def finish(self, tell: Callable[[RunResult], None] | None) -> Row:
+        job, shrinking, others = self._job, "", list[RunResult]()
+        aftermath = Aftermath("the search for its place and its story", self._has_failed)
+        try:
+            with aftermath:
+                result = self._run_aimed() if job.blames else self._run(job.test, job.directory, tell=self._know)
+                self._result = result
+                if job.shrink_seconds:
+                    shrinking = _shrink(job, result, time.monotonic() - self._begun, self._seconds)
+        except ContractError as error:
+            return self._timed(without_result(job, NOT_STARTED, str(error)))
+        assert self._result is not None
+        with aftermath:
+            others = self._seconds.beside(self._result)
+        result = changed(
+            self._result,
+            unwritten=(*self._result.unwritten, *aftermath.notes),
+            interrupted=self._result.interrupted or aftermath.interrupted,
+        )
         if tell is not None:
             tell(result)
-        if job.shrink_seconds:
-            row = replace(row, shrinking=_shrink(job, result, time.monotonic() - begun))
-    return replace(
-        row,
-        started=round(started, 3),
-        seconds=round(time.monotonic() - begun, 4),
-        cpu=round(processor_time() - cpu, 4),
-    )
+        row = replace(self._row(result), others=tuple(_second(job, each) for each in others) or msgspec.UNSET)
+        return replace(row, shrinking="; ".join(aftermath.notes) or shrinking) if job.shrink_seconds else row
 
+    def _run_aimed(self) -> RunResult:
+        folder = None if self._job.directory is None else Path(self._job.directory).parent
+        self._aimed = aimed = AimedRun(self._run_unkept, self._seconds, self._know, folder)
+        aimed.judge(self._job.test)
+        aimed.find_place(self._job.unplaced)
+        aimed.keep(self._run_again)
+        return aimed.result
 
-def _run(
-    job: Job, progress: Callable[[Progress], None] | None, recording: Recording | None = None
-) -> tuple[RunResult, RunSites | None]:
-    result = run(
-        job.test,
-        job.directory,
-        progress,
-        Budget(*job.budget),
-        job.pcap,
-        keep_valid=job.keep_valid,
-        keep_data=job.keep_data,
-        recording=recording,
-    )
-    return result, sites_of(result)
+    def _run_unkept(self, test: Test) -> RunResult:
+        return run(test, None, self._progress_of("to find the place"), Budget(*self._job.budget))
 
-
-def _aimed_run(job: Job, progress: Callable[[Progress], None] | None) -> tuple[RunResult, RunSites | None]:
-    """The sites are those of the first run, and the result is that of the run which is blamed, and kept."""
-    from ..aiming.blame import Blamed, blame, family_of_last_move  # Most jobs do without these.
-    from ..aiming.value_size import with_fitting_values
-
-    def repeat(test: Test) -> RunResult:
-        return run(test, None, progress, Budget(*job.budget))
-
-    first = with_fitting_values(job.test, repeat)
-    found, was_interrupted = Blamed(first), False
-    if first.found_by and cause(first) not in job.unplaced:
-        try:
-            found = blame(first, repeat)
-        except KeyboardInterrupt:  # The verdict holds.
-            record = replace(first.record, warnings=(NOT_PLACED, *first.record.warnings))
-            found, was_interrupted = Blamed(changed(first, record=record)), True
-    result = found.result
-    if job.directory is not None and result.grade != "valid":
-        result = _kept(job, result, Path(job.directory).with_name(run_id(result.test)), progress)
-    sites, aim = sites_of(first) or RunSites(), result.plan.aim
-    assert aim is not None
-    return result, replace(
-        sites,
-        blamed=aim.blamed,
-        needs_earlier_faults=bool(aim.blamed) and not aim.only,
-        unplaced=cause(result) if result.found_by and not (aim.only or was_interrupted) else "",
-        masked_by=family_of_last_move(result) if result.found_by and not aim.blamed else "",
-        minds_idle=sites.minds_idle or found.minds_idle,
-        minds_large_values=first.test.options != job.test.options,
-    )
-
-
-def _kept(job: Job, result: RunResult, wanted: Path, progress: Callable[[Progress], None] | None) -> RunResult:
-    """Repeat the run in a directory. Of an interrupted run, the history so far is kept."""
-    if result.grade != "interrupted":
+    def _run_again(self, result: RunResult, wanted: Path) -> RunResult:
         recording = Recording(result.test.plan, replay_command(wanted), warnings=result.record.warnings)
-        return _run(replace(job, test=result.test, directory=str(wanted)), progress, recording)[0]
-    return keep(changed(result, record=replace(result.record, command=replay_command(wanted))), wanted)
+        return self._run(result.test, str(wanted), recording)
+
+    def _run(
+        self,
+        test: Test,
+        directory: str | None,
+        recording: Recording | None = None,
+        tell: Callable[[RunResult], None] | None = None,
+    ) -> RunResult:
+        job = self._job
+        return run(
+            test,
+            directory,
+            self._progress_of("for the logs and the story"),
+            Budget(*job.budget),
+            job.pcap,
+            tell=tell,
+            keep_valid=job.keep_valid,
+            keep_data=job.keep_data,
+            recording=recording,
+        )
+
+    def _progress_of(self, purpose: str) -> Callable[[Progress], None] | None:
+        """A repeat of a failed run says that it is one."""
+        progress = self._progress
+        if progress is None or not self._has_failed():
+            return progress
+        self._repeats += 1
+        phase = f"repeat {self._repeats}, {purpose}"
+        return lambda now: progress(Progress(phase, now.now, now.operations, "Ctrl-C keeps the failure"))
+
+    def _know(self, result: RunResult) -> None:
+        had_failed, self._result = self._has_failed(), result
+        if had_failed or result.found_by:
+            self._early(self._row(result))
+
+    def _has_failed(self) -> bool:
+        return self._result is not None and bool(self._result.found_by)
+
+    def _row(self, result: RunResult) -> Row:
+        """The sites of an aimed job are those of its first run, whichever repeat is its result."""
+        return self._timed(_row(self._job, result, self._aimed.sites if self._aimed else sites_of(result)))
+
+    def _timed(self, row: Row) -> Row:
+        return replace(
+            row,
+            started=round(self._started, 3),
+            seconds=round(time.monotonic() - self._begun, 4),
+            cpu=round(processor_time() - self._cpu, 4),
+        )
 
 
-def _shrink(job: Job, result: RunResult, seconds_to_keep: float) -> str:
+def _second(job: Job, result: RunResult) -> Repeat:
+    """The row of a repeat that has failed in another way."""
+    row = replace(_row(job, result, None), directory="")
+    return Repeat(**asdict(row), of=str(job.number), repeats="second", test=result.test)
+
+
+def _shrink(job: Job, result: RunResult, seconds_to_keep: float, seconds: SecondFailures) -> str:
     """Shrink a run that has failed, and return why that ended early; "" if it did not.
 
     The smallest run must be explained and kept too, which takes less time.
@@ -163,7 +200,9 @@ def _shrink(job: Job, result: RunResult, seconds_to_keep: float) -> str:
     left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
     if left <= 0:
         return OUT_OF_TIME
-    smallest, finished = keep_smallest(result, result.directory, job.shrink_seconds, lambda _: None, wall_seconds=left)
+    smallest, finished = keep_smallest(
+        result, result.directory, job.shrink_seconds, lambda _: None, wall_seconds=left, see=seconds.see
+    )
     if finished:
         return "" if smallest else "no changed run failed in the same way"
     return OUT_OF_TIME if left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short for it"
@@ -197,10 +236,12 @@ def broken(job: Job, error: Exception) -> Row:
 
 def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
     record = result.record
-    passed = record.grade == "valid"
+    passed, sign = record.grade == "valid", first_sign(result)
     return replace(
         without_result(job, record.grade, record.sentence),
         options=result.test.options,
+        seed=result.test.seed,
+        key=sign.key if sign else "",
         cause=cause(result),
         formerly=cause_formerly(result),
         found_by=result.found_by,

@@ -44,6 +44,8 @@ class Example(msgspec.Struct, frozen=True, kw_only=True):
     sentence: str
     test: dict[str, Any]
     directory: str = ""
+    failure: str = ""
+    """The `key` of its row."""
 
     @property
     def key(self) -> str:

@@ -12,9 +12,10 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
+from io import BufferedReader
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Final, TypeAlias
+from typing import IO, Final, TypeAlias, cast
 
 import msgspec
 
@@ -27,6 +28,7 @@ from ..worlds.processes.workspace import clean, cpu_of
 from .forked import Forked
 from .job import Job, without_result
 from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, Row
+from .worker import EARLY
 
 OFTEN: Final = 0.5
 """Seconds after which it is looked again how much time and memory tests have taken."""
@@ -61,9 +63,18 @@ class Pool:
 
     With `forking`, they are copies of this process where that is possible, and need not load any modules. It gives a
     context in which no other thread holds a lock, because a copy would wait for such a lock for ever.
+
+    `early` is as for `carry_out`. A failure that it has got stays the row of its job, whatever happens to the worker.
     """
 
-    def __init__(self, processes: int, limits: Limits | None = None, forking: Forking | None = None) -> None:
+    def __init__(
+        self,
+        processes: int,
+        limits: Limits | None = None,
+        forking: Forking | None = None,
+        early: Callable[[Row], None] = lambda _: None,
+    ) -> None:
+        self._early = early
         self._forking = forking if sys.platform == "linux" and not sys.flags.hash_randomization else None
         self._limits = limits or Limits()
         self._free: list[_Worker] = []
@@ -123,24 +134,31 @@ class Pool:
             worker.interrupt()
 
     def _over(self, worker: "_Worker") -> Row | None:
-        """The answer of a process that has something to say; None if it has ended and its test begins again."""
-        line = worker.answers.readline()
-        if line.endswith(b"\n"):
-            self._working.remove(worker)
-            self._free.append(worker)
-            return msgspec.json.decode(line, type=Row)
+        """The answer of a process that has something to say; None if its test goes on, or begins again."""
+        lines = worker.lines()
+        for line in lines or ():
+            row = msgspec.json.decode(line.removeprefix(EARLY), type=Row)
+            if not line.startswith(EARLY):
+                self._working.remove(worker)
+                self._free.append(worker)
+                return row if row.tested else worker.last_row(row)
+            worker.known = row
+            self._early(row)
+        if lines is not None:
+            return None
         if worker not in self._working:  # somebody ended it while it had nothing to do
             self._end(worker)
             return None
         job, chances = worker.job, worker.chances - 1
         code, said = self._end(worker, GRACE)
         if worker.given_up:
-            return without_result(job, INTERRUPTED, "it was given up")
-        if chances:
+            return worker.last_row(without_result(job, INTERRUPTED, "it was given up"))
+        if chances and worker.known is None:
             self.begin(job)
             self._working[-1].chances = chances
             return None
-        return without_result(job, DIED, f"the process ended {ending(code)}" + (f": {said}" if said else ""))
+        sentence = f"the process ended {ending(code)}" + (f": {said}" if said else "")
+        return worker.last_row(without_result(job, DIED, sentence))
 
     def _beyond_limits(self, worker: "_Worker") -> Row | None:
         """End a test that takes too much, and say so; None if it does not."""
@@ -158,7 +176,7 @@ class Pool:
         else:
             return None
         self._end(worker)
-        return without_result(job, grade, sentence)
+        return worker.last_row(without_result(job, grade, sentence))
 
     def _end(self, worker: "_Worker", patience: float = 0.0) -> tuple[int, str]:
         """End a process, and what it has started. Its exit code, and what it said last."""
@@ -180,6 +198,9 @@ class _Worker:
     begun: float
     chances: int
     given_up = False
+    known: Row | None = None
+    """The latest early row of its job."""
+    _unread = b""
 
     def __init__(self, forking: Forking | None) -> None:
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (closed in end)
@@ -198,12 +219,25 @@ class _Worker:
     def begin(self, job: Job) -> None:
         """Tell it to run a test."""
         self.job, self.begun, self.chances = job, time.monotonic(), CHANCES
+        self.known = None
         self._cpu = cpu_of(self._process.pid, ended_children=True)
         self._log.seek(0)  # for both processes
         self._log.truncate()
         with suppress(OSError):  # it has ended, which its answers will tell
             self._jobs.write(msgspec.json.encode(job) + b"\n")
             self._jobs.flush()
+
+    def lines(self) -> list[bytes] | None:
+        """The whole lines that have come; None if it has ended. No line stays in a buffer, where `select` is blind."""
+        data = cast(BufferedReader, self.answers).read1()
+        *lines, self._unread = (self._unread + data).split(b"\n")
+        return lines if data else None
+
+    def last_row(self, unfinished: Row) -> Row:
+        """The row of a job that did not come to its end."""
+        if self.known is None:
+            return unfinished
+        return msgspec.structs.replace(self.known, warnings=(f"the verdict holds, but {unfinished.sentence}",))
 
     def interrupt(self) -> None:
         if WINDOWS:

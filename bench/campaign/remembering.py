@@ -113,6 +113,7 @@ class Remembering:
             cause=row.cause,
             place=row.place,
             formerly=row.formerly,
+            failure=row.key,
             name=row.name,
             sentence=row.sentence,
             test=stored_test(with_plan(night.plan.job_of(row).test)),

@@ -75,6 +75,11 @@ class RepeatJobs:
         wanted = self._begun.pop(row.number)
         return Repeat(**asdict(row), of=wanted.of, repeats=wanted.repeats, test=wanted.test)
 
+    def second(self, row: Repeat) -> Repeat:
+        """A repeat that has failed in another way than its run, with a number of its own."""
+        tests = len(self._night.plan.tests)
+        return replace(row, number=next(self._turns) * tests + row.number % tests, repeats="second")
+
     def _watched(self) -> Iterator[Watch]:
         return (watch for watch in self._night.watches if watch.places and watch.cause.failed)
 

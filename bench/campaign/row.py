@@ -7,6 +7,7 @@ import msgspec
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.assertions import Assertion
 from splitbrain.reports.cause import name_of
+from splitbrain.reports.failure import DOUBTED
 from splitbrain.reports.record import Grade
 from splitbrain.reports.sites import RunSites
 from splitbrain.reports.tested import Tested
@@ -32,8 +33,11 @@ INCONCLUSIVE: Final = ("unknown", "vacuous", "inert")
 Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
 """For each file, the pairs of lines of which the second one ran right after the first, as coverage.py has them."""
 
-Repeated: TypeAlias = Literal["example", "plan", "test", "measure"]
-"""A repeat runs an example itself, its plan with another seed, or today's test in its place. Or it measures a plan."""
+Repeated: TypeAlias = Literal["example", "plan", "test", "measure", "second"]
+"""A repeat runs an example itself, its plan with another seed, or today's test in its place. Or it measures a plan.
+
+A `second` is a repeat of a failed run that has failed in another way.
+"""
 
 
 class Row(msgspec.Struct, frozen=True, kw_only=True):
@@ -49,7 +53,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     that the run alone would have printed. `sites` are those of simulated servers. `plan` is that of an aimed run that
     did not pass, because its seed alone does not repeat it. Only a job that shrinks has `shrinking`, which says why
     that ended early, and is "" if it did not. `formerly` is the cause that earlier versions gave to this run, if its
-    anomaly has a more exact name now.
+    anomaly has a more exact name now. `key` names the cause without a sentence. `others` are the repeats within the job
+    that have failed in another way; they are not stored with it.
     """
 
     version: int = VERSION
@@ -83,6 +88,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     plan: Plan | None = None
     formerly: str = ""
     shrinking: str | msgspec.UnsetType = msgspec.UNSET
+    key: str = ""
+    others: "tuple[Repeat, ...] | msgspec.UnsetType" = msgspec.UNSET
 
     @property
     def exit_code(self) -> int:
@@ -102,6 +109,11 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def passed(self) -> bool:
         return self.grade == "valid"
+
+    @property
+    def is_doubted(self) -> bool:
+        """Whether it has seen a failure that may be no bug. Even one such run keeps a campaign from passing."""
+        return self.grade == "unknown" and self.sentence.startswith(DOUBTED)
 
     @property
     def cost(self) -> tuple[bool, int, int, int]:

@@ -13,7 +13,8 @@ from msgspec.structs import replace
 
 from splitbrain.reports.assertions import Share, Shares
 from splitbrain.reports.branches import Branches
-from splitbrain.reports.cause import name_of, title
+from splitbrain.reports.cause import alike, name_of, title
+from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.sites import RunSites, SiteCoverage
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted, variant
@@ -38,7 +39,7 @@ class Kind(NamedTuple):
 class Symptom(NamedTuple):
     """How the runs of a group failed. A system with a planted bug is other code.
 
-    `cause`, `place` and `formerly` are those of their rows.
+    `cause`, `place`, `formerly` and `key` are those of their rows.
     """
 
     system: str
@@ -46,20 +47,23 @@ class Symptom(NamedTuple):
     cause: str
     place: str = ""
     formerly: str = ""
+    key: str = ""
 
     @classmethod
     def of(cls, row: Row) -> "Symptom":
-        return cls(row.system, row.bug, row.cause, row.place, row.formerly)
+        return cls(row.system, row.bug, row.cause, row.place, row.formerly, row.key)
 
     @property
     def keys(self) -> tuple["Symptom", ...]:
         """Symptoms of two campaigns count as one cause if they share a key.
 
-        Where a failure has a place, nothing else matters. The operation that shows an anomaly never does.
+        Where a failure has a place, nothing else matters. The wordings are for campaigns of earlier releases,
+        which stored no key.
         """
         if self.place:
             return (self._worded(""),)
-        return *self.wordings, self._worded(re.sub(r"^([^…]+), of \S+$", r"\1", self.cause))
+        without_operation = re.sub(r"^([^…]+), of \S+$", r"\1", self.cause)
+        return *self.wordings, self._worded(self.key or without_operation)
 
     @property
     def wordings(self) -> tuple["Symptom", ...]:
@@ -68,7 +72,7 @@ class Symptom(NamedTuple):
         return tuple(self._worded(each) for cause in causes for each in (cause, *former_causes(cause), title(cause)))
 
     def _worded(self, cause: str) -> "Symptom":
-        return self._replace(cause=cause, formerly="")
+        return self._replace(cause=cause, formerly="", key="")
 
 
 @dataclass
@@ -118,7 +122,7 @@ class Group:
 
     @property
     def is_inconclusive(self) -> bool:
-        return self.examples[0].grade in INCONCLUSIVE
+        return self.examples[0].grade in INCONCLUSIVE and not self.examples[0].is_doubted
 
     @property
     def rank(self) -> tuple[bool, bool, bool, int, str, str]:
@@ -155,6 +159,8 @@ class Tally:
         """The sum of what the runs of each system have tested."""
         self.warned: dict[str, tuple[int, Row]] = {}
         """For each system, how many runs passed with a warning, and the first of them in the plan."""
+        self.excuses: dict[tuple[str, str], tuple[int, str]] = {}
+        """For each system and each kind of excused failure, the first seed with it and its warning."""
         self.sites: dict[str, SiteCoverage] = {}
         """For each simulated server, the sites of its runs."""
         self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
@@ -181,7 +187,10 @@ class Tally:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():
                 files.setdefault(file, set()).update(arcs)
-        if row.passed and row.run_warnings:
+        excuses = [text for text in row.run_warnings if text.startswith(EXCUSED)]
+        for text in excuses:
+            self.excuses.setdefault((row.system, alike(text)), (row.seed, text))
+        if row.passed and len(row.run_warnings) > len(excuses):
             runs, example = self.warned.get(row.system, (0, row))
             self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
         return None if row.passed else self._add_symptom(row, is_test=True)

@@ -48,7 +48,7 @@ class Watch:
     def symptom_of(self, example: Example) -> Symptom:
         """The symptom that the example would have today."""
         today = self.about.plan.tests[self.places[0]].test if self.places else self.cause
-        return Symptom(today.system, today.bug, example.cause, example.place)
+        return Symptom(today.system, today.bug, example.cause, example.place, key=example.failure)
 
     def add(self, row: Repeat) -> None:
         """Take a repeat, if it is one of this cause.
@@ -59,7 +59,7 @@ class Watch:
             if row.of == example.key:
                 self.repeats.append(row)
                 if row.repeats == "example" and row.exit_code == INVALID and row.name == example.name:
-                    self.symptoms.update(Symptom(row.system, row.bug, row.cause, row.place).keys)
+                    self.symptoms.update(Symptom(row.system, row.bug, row.cause, row.place, key=row.key).keys)
 
     def has(self, symptom: Symptom) -> bool:
         """Whether the symptom counts as this cause."""

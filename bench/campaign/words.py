@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from splitbrain.reports.assertions import Share, shares_sentence
+from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.summary import TONES, Line, Tone
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted as number_of
@@ -166,7 +167,10 @@ def totals(tally: Tally) -> Iterator[Line]:
         yield Line(
             f"{name(system)}: {number_of(runs, 'run')} passed with a warning, such as seed {example.seed}:", "unsure"
         )
-        yield from (Line(f"  {plain(text, 1_000)}", "unsure") for text in example.run_warnings)
+        yield from (
+            Line(f"  {plain(text, 1_000)}", "unsure") for text in example.run_warnings if not text.startswith(EXCUSED)
+        )
+    yield from excuse_lines(tally)
     for system, shares in tally.assertions.items():
         yield from _share_lines(tally.name_of(system), shares)
     for system, branches in tally.coverage.items():
@@ -174,6 +178,12 @@ def totals(tally: Tally) -> Iterator[Line]:
         yield Line(f"Coverage of {name(system)}: {branches.sentence}", "strong")
         for each in branches.unreached:
             yield Line(f"  {plain(each.file, 1_000)}:{each.line}  {plain(each.sentence)}")
+
+
+def excuse_lines(tally: Tally) -> Iterator[Line]:
+    """The failures that were excused. Even `-q` prints them."""
+    for (system, _), (seed, text) in sorted(tally.excuses.items()):
+        yield Line(f"{plain(tally.name_of(system))}, seed {seed}: {text}", "unsure", verdict=True)
 
 
 def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:

@@ -1,25 +1,28 @@
 """A process that runs tests, one at a time: `python -m splitbrain.bench.campaign.worker PARENT VARIABLES`.
 
-It reads a job from each line of its standard input, and answers it with a line on its standard output. It ends when its
-parent does, however that happens.
+It reads a job from each line of its standard input, and answers it with a line on its standard output.
+Before that line, it may send rows that begin with EARLY. It ends when its parent does, however that happens.
 """
 
 import gc
 import os
 import signal
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import Final
 
 import msgspec
 
 from splitbrain.errors import SplitbrainError
 from splitbrain.reports.event_files import as_json
 from splitbrain.support.garbage_collection import OBJECTS
-from splitbrain.support.interrupts import unblocked
+from splitbrain.support.interrupts import blocked, unblocked
 
 from ..worlds.processes.workspace import die_with
 from .job import Job, broken, carry_out, without_result
 from .row import INTERRUPTED, NOT_STARTED, Row
+
+EARLY: Final = b"!"
 
 
 def main(parent: int, variables: Mapping[str, str | None]) -> None:
@@ -36,17 +39,22 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
     decoder = msgspec.json.Decoder(Job)
     gc.freeze()  # The modules stay until the end.
     gc.set_threshold(OBJECTS)
+
+    def answer(row: Row, mark: bytes = EARLY) -> None:
+        with blocked():  # Half a line would spoil the next one too.
+            answers.write(mark + as_json(row) + b"\n")
+            answers.flush()
+
     for line in jobs:
-        answers.write(as_json(_row(decoder.decode(line))) + b"\n")
-        answers.flush()
+        answer(_row(decoder.decode(line), answer), b"")
         gc.collect(0)  # Later the garbage of this test would not be in the processor's cache, and take twice as long.
 
 
-def _row(job: Job) -> Row:
+def _row(job: Job, early: Callable[[Row], None]) -> Row:
     """What became of the test, whatever it raises."""
     try:
         with unblocked():
-            return carry_out(job)
+            return carry_out(job, early=early)
     except KeyboardInterrupt:
         return without_result(job, INTERRUPTED, "it had hardly begun")
     except SplitbrainError as error:

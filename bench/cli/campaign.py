@@ -40,7 +40,9 @@ from ..worlds.abilities import require_platform
 from ..worlds.choice import kind_of_test
 from . import completion
 from .campaign_file import Contents, of_tests, read
+from .commands import keep_failing
 from .common_options import runs_dir, shrinking
+from .early_verdicts import EarlyVerdicts
 from .help import COMMON_OF_TESTS, OF_TESTS, Command
 from .jobs import jobs, jobs_option
 from .json_output import Document, Output, absent_document, json_option, path_of, tally_document
@@ -151,10 +153,11 @@ def command(
     if resumed is not None:
         _require_same(resumed, about)
     limits = Limits(test_time / SECOND, test_memory)
+    early = EarlyVerdicts()
     executor: Cluster | Pool
     if cluster is None:
         at_once = 1 if all(test.alone for test in plan.tests) else jobs()
-        executor, where = Pool(at_once, limits), f"{at_once} at once" if at_once > 1 else "one at a time"
+        executor, where = Pool(at_once, limits, early=early), f"{at_once} at once" if at_once > 1 else "one at a time"
     else:
         from ..campaign.dask_pool import Cluster as Dask  # which few have
 
@@ -167,8 +170,9 @@ def command(
             (directory / CAUSES).unlink(missing_ok=True)  # If this sitting is killed, the file is out of date.
         night = Night(directory, about, before, keep).read()
         tally = night.tally
+        keep_failing(lambda: tally.failures)
         sitting = Sitting(
-            night, store, Keeping(directory, plan, tally, keep, shrink_seconds, at_once), aimed, max_failures
+            night, store, Keeping(directory, plan, tally, keep, shrink_seconds, at_once), aimed, max_failures, early
         )
         announce(sitting.beginning(where))
         with executor, sitting.shown():

@@ -1,6 +1,6 @@
 """The subcommands by name. Each is loaded when it is used."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -10,8 +10,10 @@ from splitbrain import __version__
 from splitbrain.support.garbage_collection import loading_modules
 from splitbrain.support.loading import resolve
 
-from ..exits import BAD_INPUT
+from ..aftermath import Aftermath
+from ..exits import BAD_INPUT, INVALID
 from .help import write_examples
+from .output import echo
 from .project_defaults import defaults_for
 
 COMMANDS: Final = {
@@ -101,8 +103,25 @@ def cli() -> None:
 
 def dispatch(arguments: Sequence[str]) -> int:
     """Parse the arguments, run their command, and return its exit code."""
+    witnesses: list[Callable[[], object]] = []
+    with Aftermath("the command", lambda: any(has_failed() for has_failed in witnesses)) as aftermath:
+        return _exit_code(arguments, witnesses)
+    from splitbrain.reports.words import printable  # Most commands end without it.
+
+    with suppress(OSError):
+        echo(f"splitbrain: {printable(aftermath.notes[0])}", err=True)
+    return INVALID
+
+
+def keep_failing(has_failed: Callable[[], object]) -> None:
+    """Whatever ends the present command, its exit code is 1 if `has_failed` is true by then."""
+    if context := click.get_current_context(silent=True):
+        context.ensure_object(list).append(has_failed)
+
+
+def _exit_code(arguments: Sequence[str], witnesses: list[Callable[[], object]]) -> int:
     try:
-        code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False)
+        code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False, obj=witnesses)
     except click.ClickException as error:
         with suppress(OSError):
             error.show()

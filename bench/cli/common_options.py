@@ -80,7 +80,7 @@ def shrinking(command: F, default: str = "10s") -> F:
         show_envvar=True,
         help="Shrink a failing simulated run before explaining it, which is the default.",
     )
-    @length("--shrink-time", default=default, help="Maximum CPU time for shrinking one run.")
+    @length("--shrink-time", default=default, may_be_zero=True, help="Maximum CPU time for shrinking one run.")
     @wraps(command)
     def combined(shrink: bool, shrink_time: int, **others: object) -> object:
         return command(shrink_seconds=shrink_time / SECOND if shrink else 0.0, **others)

@@ -21,6 +21,7 @@ from splitbrain.reports.summary import (
 )
 from splitbrain.reports.words import printable
 
+from ..aftermath import Aftermath
 from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import Results, find_run, read_plan, read_results
@@ -32,6 +33,7 @@ from ..inquiry.divergence import Observed, divergence
 from ..judging.stages import judging
 from ..keeper import results_of
 from ..run import Recording, RunResult, run
+from ..second_failures import kept_second_failures
 from ..worlds.choice import kind_of_test
 from ..worlds.provenance import differences, host_changes
 from .common_options import runs_dir, shrinking
@@ -76,8 +78,11 @@ def explain_run(directory: Path, shrink_seconds: float, *, events: bool, spare: 
     remarks: list[Line] = []
     can_shrink = results.violation is not None and kind_of_test(test).repeatable and not test.requests
     if can_shrink and shrink_seconds and read_results(path / SMALLEST) is None:
-        remarks, differs = _shrink(path, test, results, shrink_seconds)
-        results = replace(results, record=replace(results.record, again=NO_PROMISE)) if differs else results
+        with Aftermath("shrinking") as aftermath:
+            remarks, differs = _shrink(path, test, results, shrink_seconds)
+            results = replace(results, record=replace(results.record, again=NO_PROMISE)) if differs else results
+        remarks += (Line(f"note: {text}", "unsure") for text in aftermath.notes)
+    remarks += kept_second_failures(path)
     smallest = read_results(path / SMALLEST)
     smallest = smallest and with_present_command(smallest, path / SMALLEST)
     files = [] if events else explain_hint((smallest or results).record, path)
@@ -121,7 +126,7 @@ def _shrink(path: Path, test: Test, results: Results, seconds: float) -> tuple[l
         except SplitbrainError as error:
             problem, differs = str(error), False
         else:
-            if again.record.grade == "interrupted":
+            if again.interrupted or again.grade == "interrupted":
                 raise KeyboardInterrupt
             if again.found_by and again.record.event_log == results.record.event_log:
                 return shrunk(again, path, seconds, progress)[1], False

@@ -93,6 +93,7 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
     causes = [_cause_document(cause, place_of) for cause in causes_of(tally, place_of)]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
     tested["assertions"] = tally.assertions
+    tested["excused"] = [text for _, text in tally.excuses.values()]
     tested["sites"] = {
         system: {name: sorted(each) for name, each in vars(sites).items()} for system, sites in tally.sites.items()
     }

@@ -24,10 +24,15 @@ def number(name: str, *, help: str, default: int | None = None, low: int = 1) ->
     return click.option(name, type=click.IntRange(min=low), metavar="N", default=default, show_default=shown, help=help)
 
 
-def length(name: str, *, help: str, default: str | None = None) -> Callable[[F], F]:
+def length(name: str, *, help: str, default: str | None = None, may_be_zero: bool = False) -> Callable[[F], F]:
     """An option that takes a length of time, and gives nanoseconds."""
     shown = default is not None
-    return click.option(name, type=duration, metavar="TIME", default=default, show_default=shown, help=help)
+    convert = _duration_or_zero if may_be_zero else duration
+    return click.option(name, type=convert, metavar="TIME", default=default, show_default=shown, help=help)
+
+
+def _duration_or_zero(text: str) -> int:
+    return 0 if nanoseconds(text) == 0 else duration(text)
 
 
 def byte_count(text: str) -> int:

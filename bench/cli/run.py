@@ -6,10 +6,13 @@ from pathlib import Path
 from typing import Final
 
 import click
+from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
+from splitbrain.reports.summary import Line
 from splitbrain.support.interrupts import PRESSES
 
+from ..aftermath import Aftermath
 from ..campaign.causes import causes_of
 from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of
@@ -23,6 +26,7 @@ from ..directories.directory import place
 from ..exits import BAD_INPUT, worst
 from ..run import RunResult
 from . import completion
+from .commands import keep_failing
 from .common_options import draw_seed, runs_dir, shrinking
 from .explain import explain_run
 from .help import COMMON_OF_TESTS, OF_TESTS, Command
@@ -34,7 +38,7 @@ from .result_files import WRITTEN, require_folder, written
 from .run_options import Requested, run_options
 from .run_output import run_and_show
 from .search import Search
-from .series import Series
+from .series import Series, row_lines
 from .terminal import announce, reporter, show
 from .verbosity import verbosity_options
 
@@ -101,12 +105,15 @@ def command(
         return result.exit_code, lambda: result_document(result)
     require_folder(junit)
     series = Series(test.system, runs_dir, seeds or (SEARCHED if until_failure else 1), until_failure)
+    keep_failing(lambda: series.has_failed or series.tally.failures)
     run_many(requested.job(test), series, drawn)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
-        with suppress(KeyboardInterrupt):  # the verdict holds
+        with Aftermath("its explanation") as aftermath:
             spare = series.printed + 1
             failure = explain_run(Path(series.failure.directory), shrink_seconds, events=False, spare=spare)[1]()
+        if aftermath.notes:
+            show([*row_lines(replace(series.failure, warnings=aftermath.notes))])
     with PRESSES.held():
         show([last_line(series.tally, series.seconds)])
         interrupted = series.failure is None and series.count < series.seeds
@@ -149,7 +156,9 @@ def run_many(job: Job, series: Series, drawn: str) -> None:
     """Run a test with the seeds of the series, and keep the runs that do not pass."""
     name = series.tally.name_of(job.test.system)
     announce(f"running {name}, {series.seeds} seeds from {job.test.seed}{drawn}")
-    with reporter(name) as progress, suppress(KeyboardInterrupt):
+    aftermath = Aftermath("the search", lambda: series.tally.failures)
+    with reporter(name) as progress, aftermath, suppress(KeyboardInterrupt):
         Search(job, series, CAMPAIGN, progress).run()
     with PRESSES.held():
         series.close()
+        show([Line(f"note: {text}", "unsure") for text in aftermath.notes])

@@ -2,24 +2,28 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.errors import SplitbrainError
 from splitbrain.reports import digest
+from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.judged_run import JudgedRun, shrinkage
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.summary import Line, details, headline
 from splitbrain.support.interrupts import PRESSES
 
+from ..aftermath import Aftermath
 from ..definition.test import Test
 from ..directories.directory import CAPTURE, DATA, LOGS, Results, link_latest
 from ..directories.names import HISTORY, REPORT
 from ..driving.replay_command import replay_command
 from ..keeper import results_of
 from ..run import Recording, RunResult, run
+from ..second_failures import SecondFailures, kept_second_failures
 from ..worlds.choice import kind_of_test
+from .commands import keep_failing
 from .jobs import jobs
 from .simulator_hint import simulator_hint
 from .terminal import Reporter, announce, height, reporter, rows, show, shown_path
@@ -55,6 +59,8 @@ def run_and_show(
     told: list[RunResult] = []
     failed: list[OSError] = []
     verbose = verbosity() == "verbose"
+
+    keep_failing(lambda: any(each.found_by for each in told))
 
     def tell(result: RunResult) -> None:
         nonlocal spare
@@ -97,6 +103,7 @@ def run_and_show(
         can_shrink = result.found_by and whole and kind_of_test(test).repeatable
         if shrink_seconds and can_shrink and result.directory is not None and not failed:
             smallest, remarks = shrunk(result, result.directory, shrink_seconds, progress)
+            remarks += kept_second_failures(result.directory)
     if failed:
         raise failed[0]
     with suppress(KeyboardInterrupt):
@@ -122,13 +129,14 @@ def brief(
     """A run in a few lines, which end with its verdict, its command and its files."""
     record, shown = results.record, smallest or results
     verdict = digest.verdict_line(record, shown.violation)
+    excuses = [Line(text, "unsure", verdict=True) for text in record.warnings if text.startswith(EXCUSED)]
     if verbosity() == "quiet":
-        return [Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
+        return [*excuses, Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
     again = digest.again_lines(record if shown.size == results.size else record.before_shrinking())
-    end = [*remarks, verdict, *again, *files]
+    end = [*excuses, *remarks, verdict, *again, *files]
     screen = digest.PASS_ROWS if record.grade == "valid" else max(digest.FAILURE_ROWS, height() - 2)
     room = screen - spare - sum(map(rows, end))
-    warnings = (*record.warnings, *warnings)
+    warnings = (*(text for text in record.warnings if not text.startswith(EXCUSED)), *warnings)
     if shown.violation is None:
         return [*digest.warning_lines(warnings, room, rows), *end]
     sizes = [] if shown.size == results.size else [Line(f"{shrinkage(shown.size, results.size)}:", "dim")]
@@ -143,12 +151,14 @@ def shrunk(
     """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
     from ..shrinking.smallest import keep_smallest  # A valid run does without it.
 
-    try:
-        small, finished = keep_smallest(result, directory, seconds, progress, jobs())
-    except KeyboardInterrupt:
-        small, finished = None, False
-    except SplitbrainError as error:
-        return None, [Line(f"note: the run was not shrunk: {error}", "unsure")]
+    small, finished, others = None, False, SecondFailures()
+    with Aftermath("shrinking") as aftermath:
+        try:
+            small, finished = keep_smallest(result, directory, seconds, progress, jobs(), see=others.see)
+        finally:
+            others.beside(replace(result, directory=directory))
+    if aftermath.notes and not aftermath.interrupted:
+        return None, [Line(f"note: {text}", "unsure") for text in aftermath.notes]
     smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
     return smallest, [] if finished else [shrink_hint(result.test, directory, is_begun=small is not None)]
 

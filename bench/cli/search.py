@@ -22,6 +22,7 @@ from ..directories.directory import place
 from ..driving.preparation import provenance_of
 from ..run import Progress
 from ..worlds.choice import kind_of_test
+from .early_verdicts import EarlyVerdicts
 from .jobs import jobs
 from .series import Series
 from .terminal import Reporter
@@ -41,7 +42,9 @@ class Search:
         self._series = series
         self._campaign = campaign
         self._progress = progress
-        self._here = Here(progress)
+        self._early = EarlyVerdicts()
+        self._early.show = self._show_early
+        self._here = Here(progress, self._early)
         self._processes = 1 if first.alone else jobs()
         self._began = processor_time()
         self._aimed = AimedJobs([first] if series.until_failure else [], series.runs)
@@ -51,6 +54,8 @@ class Search:
         try:
             self._run()
         finally:
+            for row in self._early.unfinished():
+                self._tell(row)
             self._aimed.save(last=self._series.count - 1)
 
     def _run(self) -> None:
@@ -96,7 +101,9 @@ class Search:
                 pool.interrupt()  # Only later seeds still run.
 
         try:
-            with Pool(self._processes, forking=self._progress.silent if is_bundled else None) as pool:
+            with Pool(
+                self._processes, forking=self._progress.silent if is_bundled else None, early=self._early
+            ) as pool:
                 try:
                     with PRESSES.held():  # Only `_goes_on` raises, because the pool is used after the interrupt.
                         work_off(left, pool, tell, self._goes_on, self._aimed.aimed, self._aimed.is_ready)
@@ -125,9 +132,16 @@ class Search:
         wanted = place(self._series.runs, self._campaign, test)
         return list(wanted.parent.glob(f"{wanted.name}*"))
 
+    def _show_early(self, row: Row) -> None:
+        """The repeats of a failed run of real servers can take minutes."""
+        if kind_of_test(self._first.test).costly:
+            with PRESSES.held(), self._progress.silent():
+                self._series.foretell(row)
+
     def _tell(self, row: Row) -> None:
         with PRESSES.held(), self._progress.silent():
             self._aimed.tell(row)
+            self._early.end(row)
             self._series.tell(row)
 
     def _goes_on(self) -> bool:

@@ -10,14 +10,17 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
+from splitbrain.reports.failure import UNWEIGHED
 from splitbrain.reports.summary import TONES, Line
 
 from ..campaign.row import NOT_STARTED, Row
 from ..campaign.tally import Tally
-from ..campaign.words import counted, totals
+from ..campaign.words import counted, excuse_lines, totals
 from ..definition.catalogue import declared_name
 from ..directories.directory import link_latest
 from ..exits import INVALID, NOT_A_PASS, worst
+from ..second_failures import second_failure_lines
+from .early_verdicts import early_sentence, is_certain
 from .terminal import announce, rows, show
 from .verbosity import verbosity
 
@@ -44,6 +47,7 @@ class Series:
         self.runs = runs
         self.until_failure = until_failure
         self._early: dict[int, Row] = {}
+        self._foretold: Row | None = None
 
     @property
     def count(self) -> int:
@@ -67,6 +71,15 @@ class Series:
         while self.count in self._early:
             self._show(self._early.pop(self.count))
 
+    def foretell(self, row: Row) -> None:
+        """Announce the first failure while its job still runs, and once more when it has become certain."""
+        if row.directory and not self.tally.failures:
+            link_latest(self.runs, Path(row.directory))
+        if self._foretold is None or (is_certain(row) and not is_certain(self._foretold)):
+            self._foretold = row
+            self.printed += rows(Line(early_sentence(row)))
+            announce(early_sentence(row))
+
     def close(self) -> None:
         """Show those that were over before one that never was, and how many there were of each grade."""
         for _, row in sorted(self._early.items()):
@@ -81,6 +94,8 @@ class Series:
             self._print([Line(f"… and {unlisted:,} more: {advice}", "dim")])
         if self.failure is None or self.tally.coverage:
             self._print(list(totals(self.tally)))
+        else:
+            self._print(list(excuse_lines(self.tally)))
         if self._unpassed[True] and self.failure is None:
             self._print([Line(f"The story of the last failure: splitbrain explain latest{elsewhere}", "dim")])
 
@@ -99,10 +114,11 @@ class Series:
         else:
             explained = row is self.failure and row.directory and not row.warnings
             listed = not row.passed and not explained and self._unpassed[failed] <= LISTED[failed]
-        if listed:
-            self._print(list(_lines(row)))
-        elif row is self.failure:  # Its story follows after shrinking, which takes seconds.
-            verdict = next(_lines(row))
+        is_foretold = self._foretold is not None and self._foretold.number == row.number
+        if listed or row.is_doubted:
+            self._print(list(row_lines(row)))
+        elif row is self.failure and not is_foretold:  # Its story follows after shrinking, which takes seconds.
+            verdict = next(row_lines(row))
             self.printed += rows(verdict)
             announce(verdict.text)
 
@@ -111,12 +127,16 @@ class Series:
         show(lines)
 
 
-def _lines(row: Row) -> Iterator[Line]:
+def row_lines(row: Row) -> Iterator[Line]:
     """The lines that a series shows for one run."""
     if row.grade == NOT_STARTED:
         yield Line(f"{'FAILED':8} seed {row.seed}  it did not start: {row.sentence}", "bad")
         return
     yield Line(f"{row.grade.upper():8} seed {row.seed}  {row.sentence}", TONES.get(row.grade, "unsure"))
     yield from (Line(f"  note: {text}", "unsure") for text in row.warnings)
+    if not is_certain(row):
+        yield Line(f"  note: {UNWEIGHED}", "unsure")
     if row.exit_code:
         yield Line(f"  {row.command}", "command")
+    for other in row.others or ():
+        yield from second_failure_lines(other.sentence, other.command)

@@ -1,5 +1,6 @@
 """`splitbrain shrink`"""
 
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -8,8 +9,9 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
 from splitbrain.histories.store import load, save
 from splitbrain.reports.explain import explain
+from splitbrain.reports.failure import fails_alike
 from splitbrain.reports.judged_run import shrinkage
-from splitbrain.reports.summary import Line
+from splitbrain.reports.summary import Line, headline
 from splitbrain.reports.words import counted
 from splitbrain.support import output_file
 from splitbrain.support.units import SECOND
@@ -22,12 +24,14 @@ from ..driving.preparation import resolve
 from ..driving.replay_command import replay_command
 from ..exits import INVALID
 from ..judging.stages import judging
-from ..run import Recording, RunResult, run
+from ..run import Recording, RunResult, run, store
+from ..second_failures import SecondFailures, second_failure_lines
 from ..shrinking.carrying_on import carry_on
 from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
 from ..shrinking.search import renumbered, shrink
 from ..worlds.choice import kind_of_test
+from .commands import keep_failing
 from .common_options import budget, runs_dir
 from .help import Command
 from .jobs import jobs, jobs_option
@@ -90,9 +94,13 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
             raise KeyboardInterrupt
         if not before.found_by:
             raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
+        keep_failing(lambda: True)
+        if before.interrupted:
+            raise KeyboardInterrupt
         tell(before)
-        failing, carried_on = carry_on(before)
-        shrunk = shrink(failing, tell=tell, processes=jobs())
+        others = SecondFailures()
+        failing, carried_on = carry_on(before, see=others.see)
+        shrunk = shrink(failing, tell=tell, processes=jobs(), see=others.see)
     smallest = failing if shrunk.result is None else shrunk.result
     if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
         smallest = renumbered(smallest)
@@ -100,7 +108,14 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     where = place(runs_dir, CAMPAIGN, test)
     again = Recording(smallest.plan, replay_command(where), shrunk.minimal, carried_on=carried_on)
     result = run_and_show(test, where, "running it again", budget=budget, recording=again, spare=2)
+    if result.interrupted or not fails_alike(smallest, result):
+        others.see(result)
+        result = store(smallest, where)
+        show([Line("That repeat did not end as before. The smallest run that has failed:"), headline(result.record)])
+        show([Line(f"  {result.record.command}", "command")])
     link_latest(runs_dir, result.directory)
+    for other in others.beside(replace(before, directory=result.directory)):
+        show(second_failure_lines(other.record.sentence, other.record.command))
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
     if shrunk.interrupted:
         show([shrink_hint(test, result.directory or path, is_begun=True)])

@@ -1,15 +1,15 @@
 """One sitting of a campaign: repeats the examples of open causes, runs the tests, and keeps new examples."""
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from functools import partial
 from math import inf
 from pathlib import Path
 from shutil import rmtree
 from typing import Final
 
 import click
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from splitbrain.errors import RunDirectoryError
@@ -24,10 +24,11 @@ from ..campaign.job import OUT_OF_TIME, Job
 from ..campaign.loop import Executor, work_off
 from ..campaign.night import Night
 from ..campaign.repeats import RepeatJobs
-from ..campaign.row import Row
+from ..campaign.row import Repeat, Row
 from ..campaign.store import REPEATS, Store, read_rows
 from ..directories.directory import place
-from .terminal import Status, show
+from .early_verdicts import EarlyVerdicts, early_sentence, is_certain
+from .terminal import Status, announce, show
 
 LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
 """Seconds between two reports of progress: on a terminal, and elsewhere at first and later."""
@@ -39,9 +40,18 @@ class Sitting:
     """Counts, writes and shows the runs of a campaign. `night` has counted those that are stored already."""
 
     def __init__(
-        self, night: Night, store: Store, keeping: Keeping, aimed: AimedJobs, max_failures: int | None
+        self,
+        night: Night,
+        store: Store,
+        keeping: Keeping,
+        aimed: AimedJobs,
+        max_failures: int | None,
+        early: EarlyVerdicts,
     ) -> None:
         self._night = night
+        self._early = early
+        early.show = self._show_early
+        self._foretold: set[tuple[str, str, bool]] = set()
         self._plan = night.plan
         self._store = store
         self._tally = tally = night.tally
@@ -93,6 +103,7 @@ class Sitting:
                     self._repeat(executor, self._repeats.measurements, self._left())
                     self._keep_examples(executor)
         except KeyboardInterrupt:
+            self._count_unfinished()
             return True
         except ConnectionError as error:
             click.echo(f"splitbrain: {printable(str(error))}", err=True)
@@ -130,23 +141,73 @@ class Sitting:
             return self.seconds < end
 
         while has_time() and (jobs := next_round()):
-            with Store(self._night.directory, REPEATS) as store:
-                work_off(map(self._placed, jobs), executor, partial(self._tell_repeat, store), has_time)
+            work_off(map(self._placed, jobs), executor, self._tell_repeat, has_time)
 
-    def _tell_repeat(self, store: Store, row: Row) -> None:
-        self._count(store, self._repeats.repeat(row))
+    def _show_early(self, row: Row) -> None:
+        """The repeats of a failed aimed run can take minutes, so its failure is shown before them."""
+        failure = row.system, row.key, is_certain(row)
+        is_counted = any((each.system, each.key) == (row.system, row.key) for each in self._tally.groups)
+        if row.plan and row.number >= 0 and not is_counted and failure not in self._foretold:
+            self._foretold.add(failure)
+            self._status.clear()
+            announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
+
+    def _count_unfinished(self) -> None:
+        """Count the failures of the tests that Ctrl-C has given up."""
+        with PRESSES.held():
+            for row in self._early.unfinished():
+                if row.number >= 0 and row.number not in self._done:
+                    self._tell(row)
+
+    def _tell_repeat(self, row: Row) -> None:
+        repeat = self._repeats.repeat(row)
+        self._count_repeat(repeat)
+        self._count_seconds(row.others or ())
+        if repeat.repeats == "measure" and repeat.found_by:
+            self._beside_example(int(repeat.of), [repeat])
 
     def _tell(self, row: Row) -> None:
+        self._done.add(row.number)
         self._aimed.tell(row)
         self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
+        self._count_seconds(row.others or ())
+
+    def _beside_example(self, example: int, repeats: Iterable[Repeat]) -> None:
+        """Repeats of an example have failed. Another failure among them is mostly the same bug, and is only shown.
+
+        Beside a known cause it is a cause of its own, because the campaign would otherwise pass.
+        """
+        groups = self._tally.groups.values()
+        is_known = any(group.known for group in groups if example in (each.number for each in group.examples))
+        for row in repeats:
+            failure = row.system, row.key, True
+            if any((each.system, each.key) == (row.system, row.key) for each in self._tally.groups):
+                continue
+            if is_known:
+                self._count_seconds([row])
+            elif failure not in self._foretold:
+                self._foretold.add(failure)
+                self._status.clear()
+                show(
+                    [Line(f"note: a repeat of an example of {self._tally.name_of(row.system)} failed with {row.name}")]
+                )
+
+    def _count_seconds(self, rows: Iterable[Repeat]) -> None:
+        for row in rows:
+            self._count_repeat(self._repeats.second(row))
+
+    def _count_repeat(self, row: Repeat) -> None:
+        with Store(self._night.directory, REPEATS) as store:
+            self._count(store, row)
 
     def _count(self, store: Store, row: Row) -> None:
         if row.directory and row.passed:
             rmtree(row.directory, ignore_errors=True)
         kept = Path(row.directory).name if row.directory and not row.passed else ""
-        row = replace(row, at=round(self.seconds, 3), directory=kept)
-        store.write(row)
+        row = replace(row, at=round(self.seconds, 3), directory=kept, others=UNSET)
+        self._early.end(row)
         first = self._night.add(row)
+        store.write(row)  # If the disk is full, the row has counted all the same.
         if first is not None:
             self._status.clear()
             show(words.cause_lines(first))
@@ -163,6 +224,7 @@ class Sitting:
 
         def tell(row: Row) -> None:
             put_in_place(row, places[row.number])
+            self._beside_example(row.number, row.others or ())
             if row.number in waiting:
                 waiting.remove(row.number)
                 self._shrinking[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence

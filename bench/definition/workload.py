@@ -58,6 +58,8 @@ class Workload:
     script: Callable[..., None] | None = None
     """Drives the whole run in place of the calls and the planned faults, as the case of a lab does. It is
     given the runner, the world and the test."""
+    expires: bool = False
+    """Whether a correct server may change the data or the answers when time is skipped, as by retention."""
 
     def of(self, test: "Test", promised: str = "") -> "Workload":
         """The workload with the checkers for the test's option `consistency`, or else for the promised level."""

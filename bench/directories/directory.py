@@ -14,6 +14,7 @@ runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and
     network.pcap                the packets that arrived, where they were asked for
     results.json                the verdicts
     smallest/                   the run directory of the smallest run that fails in the same way
+    others/<run id>/            repeats of the run that have failed in another way
     report.html                 all of it to look at
 """
 

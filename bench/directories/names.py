@@ -12,6 +12,7 @@ CALLS: Final = "calls.gz"
 SERVERS: Final = "servers.json"
 RESULTS: Final = "results.json"
 SMALLEST: Final = "smallest"
+OTHERS: Final = "others"
 REPORT: Final = "report.html"
 
 SITES: Final = "sites.json"

@@ -173,6 +173,15 @@ class AimedCourse:
             self._inject(family="idle", delay=IDLE, lasts=DOWN)
             yield from self._sleep(SECOND)
 
+    def _wait(self) -> Steps:
+        """`_idle` without the skipped time. The later faults and requests keep their numbers and their times."""
+        next(self._units)
+        self._requests.read_all()
+        self._disturbed = self._now
+        yield from self._sleep(DOWN)
+        self._disturbed = self._now
+        yield from self._sleep(SECOND - DOWN)
+
     def _burst(self) -> Steps:
         """Files fill, and are replaced or compacted."""
         self._requests.is_burst = True
@@ -198,6 +207,8 @@ class AimedCourse:
         yield from self._burst()
         if "idle" in self._aim.moves:
             yield from self._idle()
+        elif "wait" in self._aim.moves:
+            yield from self._wait()
         self._outbox.append(Undo(away))
         yield from self._sleep(SECOND)
 
@@ -253,6 +264,7 @@ class AimedCourse:
 _MOVES: Final[Mapping[Move, Callable[[AimedCourse], Steps]]] = {
     "depose": AimedCourse._depose,
     "idle": AimedCourse._idle,
+    "wait": AimedCourse._wait,
     "burst": AimedCourse._burst,
     "restart": AimedCourse._restart,
     "blackout": AimedCourse._blackout,

@@ -1,6 +1,7 @@
 """The main loop of a run, which passes actions and events between the runner and the world until the run ends."""
 
 from collections.abc import Callable, Sequence
+from typing import Final
 
 from msgspec import Struct
 
@@ -14,6 +15,8 @@ from ..worlds.crash import OUT_OF_FILES, crash_of, out_of_files, sentence_of
 from ..worlds.world import World
 from .preparation import Prepared
 from .runner import Runner
+
+BY_USER: Final = "the run was interrupted"
 
 
 class Progress(Struct, frozen=True):
@@ -102,7 +105,7 @@ def drive(
                 progress(Progress(runner.phase, world.now, runner.operations))
         return Ending(findings=world.findings() if runner.done else ())
     except KeyboardInterrupt:
-        return Ending("the run was interrupted")
+        return Ending(BY_USER)
     except WorldError as error:
         return Ending(f"the run could not go on: {error}")
     except OSError as error:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.stats import ERRORS, commonest_errors
 from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.clients import client_names, renamed
+from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.record import Crash, Finding, RunRecord
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.sites import faults_at_place, place_sentence
@@ -41,7 +42,7 @@ def record_of(
     of_world = played.world.objection
     findings = _counted_findings(measured, judged)
     passed_over = [each for each in summary.findings if each not in findings]
-    warnings = (*(f"{each.title}, which --goal {test.goal} does not count" for each in passed_over), *warnings)
+    warnings = (*(f"{EXCUSED}{each.title}, which --goal {test.goal} does not count" for each in passed_over), *warnings)
     observed = Observed(findings, summary.liveness, summary.crashes, objection, of_world, interrupted)
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
     if of_world is not None and graded != of_world:
@@ -76,6 +77,7 @@ def record_of(
         tested=measured.tested,
         objection=of_world or objection,
         assertions=played.world.assertions,
+        cut_short=bool(played.interrupted),
     )
 
 
@@ -143,7 +145,8 @@ def _excused(crashes: Sequence[Crash]) -> Iterator[str]:
     for node, count in times.items():
         first = next(crash for crash in crashes if crash.node == node and crash.excuse)
         again = f" (the first of {count} times)" if count > 1 else ""
-        yield f"after {first.excuse}, of which its fault model promises nothing, {first.sentence}{again}; see its log"
+        why = "and no other fault" if first.excuse == "idle" else "of which its fault model promises nothing"
+        yield f"{EXCUSED}after {first.excuse}, {why}, {first.sentence}{again}; see its log"
 
 
 def _unconfirmed_reads(servers: ServerRecord | None, judged: Verdicts) -> tuple[str, ...]:

@@ -48,10 +48,10 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: Observed | None
     if run is None:
         return grade_history(history, verdicts)
     broken = _grade_broken(verdicts, run)
-    if run.interrupted and (broken is None or broken[0] != "crashed"):
-        return "interrupted", run.interrupted
     if broken is not None:
-        return broken
+        return broken[0], "; ".join(filter(None, (broken[1], run.interrupted)))
+    if run.interrupted:
+        return "interrupted", run.interrupted
     grade, sentence = grade_history(history, verdicts)
     if run.of_world is not None and grade != "unknown":
         return run.of_world

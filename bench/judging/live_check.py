@@ -1,13 +1,32 @@
 """Checks a run while it goes on, so that it can end at the first violation."""
 
 from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
 
-from splitbrain.checkers.checker import Checker, StreamedChecker
-from splitbrain.errors import UsageError
+from splitbrain.checkers.checker import Budget, Checker, StreamedChecker
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.histories.event import Event
+from splitbrain.histories.history import History
 from splitbrain.reports.words import show
 
 from ..worlds.actions import InvariantBroken, Report
+from .guarded_checker import Guarded
+from .stages import Verdicts, judging
+
+AFTER_INTERRUPT: Final = Budget(1.0)
+"""Short, because the user waits for the command to end."""
+
+
+def wrong_so_far(history: History, checkers: Sequence[Checker]) -> Verdicts:
+    """The invalid verdicts on a run that was cut short. Only a streamed checker can judge a part of a run."""
+    verdicts: tuple[Verdict, ...] = ()
+    if able := [Guarded(each) for each in checkers if isinstance(each, StreamedChecker)]:
+        with suppress(KeyboardInterrupt, SplitbrainError):  # The run is no pass anyway, and its history is kept.
+            for judged in judging(history, able, AFTER_INTERRUPT, requested=True):
+                verdicts = judged.verdicts
+    return Verdicts(tuple(each for each in verdicts if each.validity is Validity.INVALID))
 
 
 class Watch:

@@ -27,7 +27,9 @@ REPEATS, SECONDS = 20, 3.0
 FAMILIES: Final[Sequence[Family]] = ("partition", "kill", "pause")
 
 
-def carry_on(result: RunResult, over: Callable[[], bool] = lambda: False) -> tuple[RunResult, str]:
+def carry_on(
+    result: RunResult, over: Callable[[], bool] = lambda: False, see: Callable[[RunResult], None] = lambda _: None
+) -> tuple[RunResult, str]:
     """A repeat in which the broken invariant leads to a wrong answer, or else the run itself; and a sentence on that.
 
     The sentence is "" if the run has failed in another way, or the user has chosen its steps or its faults.
@@ -47,6 +49,7 @@ def carry_on(result: RunResult, over: Callable[[], bool] = lambda: False) -> tup
     while repeats < REPEATS and not (repeats and (over() or processor_time() > deadline)):
         repeats += 1
         repeat = run(test, recording=Recording(_with_further_faults(result.plan, sign.source, allowed, random), ""))
+        see(repeat)
         if repeat.grade == "interrupted" or repeat.interrupted:
             raise KeyboardInterrupt
         failure = failure_of(repeat)

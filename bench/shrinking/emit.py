@@ -35,9 +35,8 @@ LINE: Final = 88
 """So many characters stand in a line, as formatters have it."""
 WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is made in the folder of its run."
 WHY_ORIGINAL: Final = (
-    "The shrunk test fails only with its exact timing. Another version of the server has another timing, so it may "
-    "pass that test and still have the bug. The original run has many more chances to show the bug. To be surer of a "
-    "fix, also search again, with --until-failure:"
+    "This is the run before shrinking. It depends less on the exact timing of the server. To be sure of a fix, also "
+    "search again:"
 )
 
 Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim
@@ -50,12 +49,15 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
     `original` is the test that was shrunk. For real servers it becomes a second test of the file.
     """
     test, name = result.test, f"test_{subject(result)}"
+    failure = failure_of(result)
+    assert failure is not None
     tests = {"TEST": test}
-    functions = [_function(name, "TEST", test, folder)]
+    functions = [_function(name, "TEST", test, failure.key, folder)]
     if original is not None and not original.requests and original != test and kind_of_test(test).costly:
         tests["ORIGINAL"] = original
-        comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {command(replace(original, plan=None))}")
-        functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, folder, comment))
+        search = command(replace(original, plan=None, heal_on_violation=False))
+        comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {search} --until-failure")
+        functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, failure.key, folder, comment))
     # The tests stand outside of the functions, whose code pytest prints when they fail.
     is_inside = _has_paths(test)
     constants = "\n\n".join(_constant(constant, each, 4 * is_inside) for constant, each in tests.items())
@@ -90,9 +92,11 @@ def _constant(name: str, test: Test, indent: int) -> str:
     return "\n".join(folded(code, LINE, indent)).removesuffix(",")
 
 
-def _function(name: str, constant: str, test: Test, folder: Path, comment: Sequence[str] = ()) -> str:
-    call = f"verify({constant})"
-    body = [f"with chdir({_way_back(folder)}):", f"    {call}"] if _has_paths(test) else [call]
+def _function(name: str, constant: str, test: Test, key: str, folder: Path, comment: Sequence[str] = ()) -> str:
+    call = Bracketed("verify(", (constant, _named("kept_for", key)), ")")
+    inside = [f"with chdir({_way_back(folder)}):"] if _has_paths(test) else []
+    *first, last = folded(call, LINE - 4, 4 * len(inside))
+    body = [*inside, *first, last.removesuffix(",")]
     return "\n    ".join((f"def {name}() -> None:", *(f"# {printable(line)}" for line in comment), *body))
 
 

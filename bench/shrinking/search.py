@@ -94,7 +94,7 @@ class Shrunk:
 
 
 class Search:
-    """Runs tests, until they have had `events` events in all. `over` and `tell` are as in `shrink`."""
+    """Runs tests, until they have had `events` events in all. `over`, `tell` and `see` are as in `shrink`."""
 
     def __init__(
         self,
@@ -103,6 +103,7 @@ class Search:
         over: Callable[[], bool],
         tell: Callable[[RunResult], None],
         workers: Workers,
+        see: Callable[[RunResult], None] = lambda _: None,
     ) -> None:
         self.runs = 0
         self.interrupted = False
@@ -111,6 +112,7 @@ class Search:
         self.left = events
         self.out_of_time = over
         self._tell = tell
+        self._see = see
         self._workers = workers
         self._tried: dict[Test, set[int]] = {}
         self._clues: Clues | None = None
@@ -192,6 +194,7 @@ class Search:
         if result is None:
             self.left -= TRY
             return False
+        self._see(result)
         self.left -= result.events + TRY
         self.interrupted = result.interrupted or result.record.grade == "interrupted"
         if self.interrupted or not fails_alike(self._failed, result):
@@ -208,12 +211,14 @@ def shrink(
     hurry: Callable[[], bool] = lambda: False,
     tell: Callable[[RunResult], None] = lambda _: None,
     processes: int = 1,
+    see: Callable[[RunResult], None] = lambda _: None,
 ) -> Shrunk:
     """Look for the smallest test that fails in the same way as the run.
 
     The same run gives the same test, unless `over` ends the search before its time. `tell` is given each result that is
     smaller than those before. Once `hurry` is true, the search only removes faults that are not needed. Trials that
-    cost seconds run in so many `processes`. After Ctrl-C the smallest run so far is returned.
+    cost seconds run in so many `processes`. After Ctrl-C the smallest run so far is returned. `see` is given each
+    trial, because one may fail in another way.
     """
     system, workload = resolve(result.test)
     if result.test.trace or workload.script:
@@ -224,7 +229,7 @@ def shrink(
         return Shrunk(None, 0, False)  # The session is wrong, and its traceback says where.
     cost, is_costly = result.events + TRY, kind_of_test(result.test).costly
     with closing(Workers(processes if is_costly else 1)) as workers:
-        search = Search(result, EVENTS * cost, lambda: over() or hurry(), tell, workers)
+        search = Search(result, EVENTS * cost, lambda: over() or hurry(), tell, workers, see)
         try:
             if is_costly:
                 _in_few_trials(search, result)

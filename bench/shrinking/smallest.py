@@ -8,6 +8,7 @@ from pathlib import Path
 from time import monotonic
 from typing import Final
 
+from splitbrain.reports.failure import fails_alike
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.page import render
 from splitbrain.support import output_file
@@ -46,6 +47,7 @@ def keep_smallest(
     progress: Callable[[Progress], None],
     processes: int = 1,
     wall_seconds: float = inf,
+    see: Callable[[RunResult], None] = lambda _: None,
 ) -> tuple[RunResult | None, bool]:
     """The smallest run found within `seconds` of processor time, and whether the search ended before that limit.
 
@@ -64,13 +66,14 @@ def keep_smallest(
     def has_used(share: float) -> bool:
         return processor_time() - processor_start > share * seconds or monotonic() - wall_start > share * wall_seconds
 
-    failing, carried_on = carry_on(result, over=lambda: has_used(CARRYING_ON))
+    failing, carried_on = carry_on(result, over=lambda: has_used(CARRYING_ON), see=see)
     shrunk = shrink(
         failing,
         over=lambda: has_used(1),
         hurry=lambda: has_used(HURRY),
         tell=tell,
         processes=processes,
+        see=see,
     )
     finished = not has_used(HURRY) and not shrunk.interrupted
     if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):
@@ -86,7 +89,8 @@ def keep_smallest(
     has_time_for_trials = finished and monotonic() - wall_start < wall_seconds / 2
     small = run(test, where, recording=recording, trials=has_time_for_trials)
     assert small.directory is not None
-    if not small.found_by or small.unwritten:
+    see(small)
+    if not fails_alike(shrunk.result, small) or small.unwritten:
         shutil.rmtree(small.directory, ignore_errors=True)
         return None, False
     with explained(where):

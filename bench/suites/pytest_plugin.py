@@ -11,7 +11,7 @@ from typing import Final
 
 import pytest
 
-from .seeds import SEEDS, all_skipped, proved_nothing
+from .seeds import NOTE, SEEDS, InterruptedFailureError, all_skipped, proved_nothing
 
 OVER: Final = "--splitbrain-time is over"
 UNITS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
@@ -67,8 +67,18 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         pytest.skip(OVER)
 
 
+def pytest_exception_interact(node: pytest.Item | pytest.Collector, call: pytest.CallInfo[None]) -> None:
+    """Ctrl-C after a failure ends the session, and the failure counts."""
+    if call.excinfo and call.excinfo.errisinstance(InterruptedFailureError):
+        node.session.shouldfail = "interrupted after a failure"
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Say how many seeds were left out."""
+    """Show the notes on tests that have passed, and say how many seeds were left out."""
+    for report in terminalreporter.stats.get("passed", ()):
+        for line in report.capstdout.splitlines():
+            if line.startswith(NOTE):
+                terminalreporter.write_line(f"{report.head_line}: {line.removeprefix(NOTE)}", yellow=True)
     skipped = sum(OVER in str(report.longrepr) for report in terminalreporter.stats.get("skipped", ()))
     if skipped:
         terminalreporter.write_line(f"splitbrain: {skipped} seeds were not tried: {OVER}", yellow=True)

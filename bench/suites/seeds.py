@@ -14,6 +14,12 @@ SEEDS: Final = "_splitbrain_seeds"
 """The attribute of a function that says with which seeds it is to be called."""
 EMPTY: Final = ("vacuous", "inert")
 """The grades of runs that prove nothing. `verify` skips a test with a reason that begins with one of them."""
+NOTE: Final = "note of Splitbrain: "
+"""The start of a line that `verify` prints about a test that passes. The plug-in shows it although it was captured."""
+
+
+class InterruptedFailureError(AssertionError):
+    """A test has failed, and the user did not wait for its explanation. pytest ends after this test."""
 
 
 def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:

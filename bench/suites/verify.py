@@ -7,26 +7,32 @@ import tempfile
 import time
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 from typing import Final, Unpack
 from unittest import SkipTest
 
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.digest import counterexample
+from splitbrain.reports.failure import DOUBTED, EXCUSED, failure_of
 from splitbrain.reports.run_text import run_lines
 from splitbrain.reports.violation import violation_of
 from splitbrain.reports.words import counted, printable
 from splitbrain.systems.system import System
 
+from ..aftermath import Aftermath
+from ..aiming.aimed_run import AimedRun
 from ..definition.test import Arguments, Test
 from ..directories.directory import REPORT, place
 from ..driving.replay_command import replay_command
 from ..run import RunResult, keep, run
+from ..second_failures import SecondFailures, may_lack_requests, second_failure_lines
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
 from ..shrinking.smallest import is_too_costly
 from ..worlds.choice import kind_of_test
-from .seeds import EMPTY
+from .seeds import EMPTY, NOTE, InterruptedFailureError
+from .variants import at_present_sites, lost_sites, variants
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
 
@@ -38,7 +44,11 @@ ROWS: Final = 21
 
 
 def verify(
-    system: str | System | Test, *, runs_dir: str | os.PathLike[str] = "runs", **options: Unpack[Arguments]
+    system: str | System | Test,
+    *,
+    runs_dir: str | os.PathLike[str] = "runs",
+    kept_for: str = "",
+    **options: Unpack[Arguments],
 ) -> RunResult:
     """Run a test, and return its result if it passes: `verify("raft", seed=1)`.
 
@@ -50,6 +60,8 @@ def verify(
     Args:
         system: The system to test, or a complete `Test`.
         runs_dir: The directory in which a failed run is kept.
+        kept_for: The failure for which `--emit-test` has kept this test. If the test passes, variants of it run too,
+            because a change of the system may only have moved the bug.
         options: The fields of `Test`, such as `seed` or `time`.
     """
     __tracebackhide__ = True
@@ -57,17 +69,83 @@ def verify(
     try:
         test = _test_of(system, options)
         result = _run(test, runs)
+        if not result.found_by and result.record.is_complete and (kept_for or lost_sites(result)):
+            result = _with_variants(result, kept_for)
     except SplitbrainError as error:
         raise type(error)(*error.args) from None
     record = result.record
     if record.grade == "interrupted":
         raise KeyboardInterrupt
-    if record.grade == "valid" or (test.requests and not result.found_by):
+    if _passes(result):
+        _note_excuses(result)
+        if record.grade == "unknown":
+            _note(f"its chosen requests gave no verdict: {record.sentence}")
         return _discarded(result)
     if record.grade in EMPTY and record.tested and record.tested.succeeded:
         _discarded(result)
-        raise SkipTest(f"{record.grade}: {record.sentence}")
-    raise AssertionError("\n".join(_message(result, runs)))
+        raise SkipTest("; ".join((f"{record.grade}: {record.sentence}", *_excuses(result))))
+    lines: list[str] = []
+    with Aftermath("its explanation") as aftermath:
+        if result.interrupted:
+            raise KeyboardInterrupt
+        lines = list(_message(result, runs))
+    kind = InterruptedFailureError if aftermath.interrupted else AssertionError
+    raise kind("\n".join(lines or (*_shown(result), "", *aftermath.notes, *_again(result))))
+
+
+def _passes(result: RunResult) -> bool:
+    """Chosen requests are not expected to test much, and may be too few for a checker."""
+    return result.grade == "valid" or (bool(result.test.requests) and result.grade in (*EMPTY, "unknown"))
+
+
+def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
+    """The first variant of a kept test that fails, or else the run that has passed. May raise SkipTest."""
+    lost, results = lost_sites(passed), [passed]
+    moved = at_present_sites(passed, _run_variant) if lost else ()
+    for result in chain(moved, map(_run_variant, variants(passed.test)) if kept_for else ()):
+        failure = failure_of(result)
+        is_wrong = failure is not None and (failure.key == kept_for or not may_lack_requests(result))
+        if is_wrong or result.grade == "interrupted" or result.record.sentence.startswith(DOUBTED):
+            return result
+        if failure is not None:
+            _note(f"{EXCUSED}a variant lacks requests of its workload, which may explain this: {failure.cause}")
+        _note_excuses(result)
+        results.append(result)
+    advice = "search again with --until-failure"
+    gone = f"no server comes to the site {lost[0]!r} any more" if lost else ""
+    if lost and not any(effect.place for each in results for effect in each.record.effects):
+        raise SkipTest(f"inert: this test no longer tests anything, because {gone}: {advice}")
+    if (
+        not any(each.record.tested and each.record.tested.succeeded for each in results)
+        and kind_of_test(passed.test).costly
+    ):
+        raise SkipTest(f"vacuous: this test no longer tests anything, because no request succeeds: {advice}")
+    further = f"it also passed in {counted(len(results) - 1, 'variant')}"
+    _note(f"{gone}; {further}, at the present sites" if lost else f"{further}; to be sure of a fix, {advice}")
+    return passed
+
+
+def _run_variant(test: Test) -> RunResult:
+    """An aimed test may have risky moves, which must be weighed."""
+    if test.plan is None or test.plan.aim is None:
+        return run(test)
+    known: list[RunResult] = []
+    with Aftermath("its repeat", lambda: known and known[-1].found_by) as aftermath:
+        AimedRun(run, SecondFailures(), known.append).judge(test)
+    return replace(known[-1], interrupted=known[-1].interrupted or aftermath.interrupted)
+
+
+def _excuses(result: RunResult) -> list[str]:
+    return [text for text in result.record.warnings if text.startswith(EXCUSED)]
+
+
+def _note_excuses(result: RunResult) -> None:
+    for text in _excuses(result):
+        _note(text)
+
+
+def _note(text: str) -> None:
+    sys.stdout.write(f"{NOTE}{printable(text)}\n")
 
 
 def _test_of(system: str | System | Test, options: Arguments) -> Test:
@@ -104,12 +182,17 @@ def _message(result: RunResult, runs: Path) -> Iterator[str]:
         yield from _shown(_discarded(result))
         return
     repeats = kind_of_test(result.test).repeatable and bool(result.found_by)
+    others = SecondFailures()
     try:
-        kept = _kept(_smaller(result) if repeats and not _hypothesis() else result, runs)
+        kept = _kept(_smaller(result, others) if repeats and not _hypothesis() else result, runs)
     except RunDirectoryError as error:
         yield from (*_shown(result), "", f"The run could not be kept: {error}", *_again(result))
         return
+    if kept.interrupted:
+        raise KeyboardInterrupt
     yield from (*_shown(kept), "")
+    for other in others.beside(replace(result, directory=kept.directory)):
+        yield from (line.text for line in second_failure_lines(other.record.sentence, other.record.command))
     if not repeats:
         yield from ("The run is kept, with a report:", f"  {kept.directory}{os.sep}{REPORT}", *_again(kept))
         return
@@ -155,12 +238,12 @@ def _shown(result: RunResult) -> Iterator[str]:
     yield from lines
 
 
-def _smaller(result: RunResult) -> RunResult:
+def _smaller(result: RunResult, others: SecondFailures) -> RunResult:
     """The smallest case that can be had in time: itself if there is none, or somebody chose its operations."""
     if result.test.requests or is_too_costly(result.test, len(result.history), SECONDS):
         return result
     end = time.monotonic() + SECONDS
-    shrunk = shrink(result, over=lambda: time.monotonic() > end)
+    shrunk = shrink(result, over=lambda: time.monotonic() > end, see=others.see)
     if shrunk.interrupted:
         raise KeyboardInterrupt
     return result if shrunk.result is None else shrunk.result

@@ -46,5 +46,5 @@ def times(test: Test, random: random.Random) -> Calls:
 CAUSAL_BROADCAST = Workload(
     "causal_broadcast", "broadcasts that must be delivered in causal order", broadcasts, (causal_order, converged_set)
 )
-TIME = Workload("time", "clocks that must stay within their stated error", times, (clock_bounds,))
-TIME_TOGETHER = Workload("time_together", "clocks that must not be far apart", times, (clocks_together,))
+TIME = Workload("time", "clocks that must stay within their stated error", times, (clock_bounds,), expires=True)
+TIME_TOGETHER = Workload("time_together", "clocks that must not be far apart", times, (clocks_together,), expires=True)

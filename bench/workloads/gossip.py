@@ -118,4 +118,4 @@ def logs(test: Test, random: random.Random) -> Calls:
 BROADCAST = Workload("broadcast", "values that must reach every server", broadcasts, (converged_set,))
 COUNTER = Workload("counter", "a counter that is changed at every server", additions, (converged_counter,))
 IDS = Workload("unique_ids", "ids that must be unique", ids, (unique_ids,), interval=10 * MILLISECOND)
-LOGS = Workload("kafka", "logs with offsets", logs, (log,))
+LOGS = Workload("kafka", "logs with offsets", logs, (log,), expires=True)

@@ -78,6 +78,6 @@ LIN_KV = replace(REGISTER, name="lin_kv", summary="Maelstrom's lin-kv: registers
 G_SET = replace(gossip.BROADCAST, name="g_set", summary="Maelstrom's g-set: a set that grows at every server")
 G_COUNTER = Workload("g_counter", "Maelstrom's g-counter: a counter that grows", increments, (converged_counter,))
 PN_COUNTER = Workload("pn_counter", "Maelstrom's pn-counter: a counter up and down", changes, (converged_counter,))
-KAFKA = Workload("maelstrom_kafka", "Maelstrom's kafka: logs with offsets", consumers, (log_in_parts,))
+KAFKA = Workload("maelstrom_kafka", "Maelstrom's kafka: logs with offsets", consumers, (log_in_parts,), expires=True)
 LISTS = replace(APPEND, name="txn_list_append", summary="Maelstrom's txn-list-append: transactions on lists")
 REGISTERS = replace(RW, name="txn_rw_register", summary="Maelstrom's txn-rw-register: transactions on registers")

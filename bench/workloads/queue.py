@@ -34,6 +34,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="queue",
+    expires=True,
     summary="enqueue and dequeue, and a drain at the end",
     calls=calls,
     checkers=(total_queue(at_most_once=False),),

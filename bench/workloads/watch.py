@@ -124,6 +124,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="watch",
+    expires=True,
     summary="clients follow a change stream and resume it, while others write, delete and compact",
     calls=calls,
     checkers=(watches(),),

@@ -101,7 +101,7 @@ def test_a_worker_that_dies_and_ctrl_c_lose_no_seed_and_leave_no_process():
 class Backwards:
     """A pool that runs its tests in this process, and in which the last of them is over first."""
 
-    def __init__(self, processes, forking):
+    def __init__(self, processes, forking, early=None):
         self._processes = processes
         self._jobs = []
 
@@ -149,7 +149,7 @@ def test_later_seeds_that_fail_sooner_leave_no_runs_and_remove_none(monkeypatch,
 def test_workers_start_only_if_they_save_time(monkeypatch, seconds_per_seed, seeds, jobs, has_workers):
     clock, pools = count(step=seconds_per_seed), []
     monkeypatch.setattr(search, "processor_time", lambda: next(clock))
-    monkeypatch.setattr(search, "Pool", lambda size, forking: pools.append(size) or Backwards(size, forking))
+    monkeypatch.setattr(search, "Pool", lambda size, forking, early: pools.append(size) or Backwards(size, forking))
     assert main.run(f"run ping_pong --faults none --operations 5 --seed 1 --seeds {seeds} -j {jobs}".split()) == 0
     assert pools == [jobs] * has_workers
 
@@ -159,7 +159,7 @@ def test_a_failure_is_shown_before_it_is_shrunk(monkeypatch, capsys, series):
     shown = []
     monkeypatch.setattr(
         "splitbrain.bench.shrinking.smallest.keep_smallest",
-        lambda *_: shown.append(capsys.readouterr().err) or (None, True),
+        lambda *_, **__: shown.append(capsys.readouterr().err) or (None, True),
     )
     assert main.run(["run", *FAILING, *series, "--shrink"]) == 1
     assert shown[0].splitlines()[-1].startswith("INVALID  ")

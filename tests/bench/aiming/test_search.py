@@ -14,7 +14,7 @@ from splitbrain.bench.aiming.aims import aimed, first_aim
 from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.in_process import Here
-from splitbrain.bench.campaign.job import NOT_PLACED, Job, carry_out
+from splitbrain.bench.campaign.job import Job, carry_out
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
 from splitbrain.bench.cli.main import run as command
@@ -76,8 +76,8 @@ def test_the_correct_server_passes_at_all_its_sites(tmp_path):
 def test_data_that_expires_in_skipped_time_is_no_failure(tmp_path):
     first, second = search("expires", tmp_path, 2)
     assert (first.grade, second.grade) == ("valid", "valid")
-    assert first.sites.minds_idle
-    assert "time is skipped" in first.run_warnings[0]
+    assert first.sites.avoided == ("idle",)
+    assert "with skipped time alone" in first.run_warnings[0]
     assert "idle" not in second.tested.episodes
 
 
@@ -167,10 +167,11 @@ def test_an_interrupted_placing_is_told_and_is_tried_again(tmp_path, monkeypatch
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("splitbrain.bench.aiming.blame.blame", interrupt)
+    monkeypatch.setattr("splitbrain.bench.aiming.aimed_run.blame", interrupt)
     *_, last = search("removes-log-first", tmp_path, 3, directory=str(tmp_path / "run"))
     assert (last.grade, last.place, last.sites.unplaced) == ("invalid", "", "")
-    assert NOT_PLACED in Path(last.directory, "report.html").read_text().lower()
+    assert "was interrupted" in last.warnings[0]
+    assert command(["explain", last.directory]) == 1
 
 
 def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):
@@ -191,9 +192,10 @@ def enlarged(test):
     return Job(test=next(each for each in tests if each.plan.aim.enlarges_values), blames=True)
 
 
-def test_a_server_that_takes_no_large_values_gets_small_ones():
+def test_a_server_that_cuts_large_values_short_is_no_pass_and_gets_small_ones():
     row = carry_out(enlarged(store("none", time="2s")))
-    assert (row.grade, row.sites.minds_large_values, dict(row.options)) == ("valid", True, {"flaw": "none"})
+    assert (row.grade, row.sites.avoided) == ("unknown", ("large values",))
+    assert "values=small" in row.sentence
     table = SiteTable(runs=2)
     table.add(row.sites)
     test = store("none")
@@ -205,7 +207,7 @@ def test_a_server_that_takes_no_large_values_gets_small_ones():
 def test_a_server_that_refuses_each_large_value_gets_small_ones():
     """No write of the warm-up succeeds, as with OVSDB, whose column holds only numbers."""
     row = carry_out(enlarged(store("refuses-strings", time="2s")))
-    assert (row.grade, row.sites.minds_large_values) == ("valid", True)
+    assert (row.grade, row.sites.avoided) == ("valid", ("large values",))
 
 
 def test_large_values_reach_a_server_whose_adapter_knows_nothing_of_them(tmp_path, monkeypatch):

@@ -1,0 +1,72 @@
+"""Finds the test programs of an application that have failed although no fault explains it."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import inf
+from typing import Final
+
+from splitbrain.histories.operation import Operation
+from splitbrain.reports.failure import EXCUSED
+from splitbrain.reports.record import Finding
+
+from .played import Played
+
+_FAILED: Final = re.compile(r"(?:\w+: )?exit code (?!12[67]\b)")
+"""The error of a program that has ended by itself. One that could not start, or that was cut short, has no verdict."""
+
+
+def with_failed_programs(played: Played) -> Played:
+    """The run with a finding or an excuse for each such program."""
+    summary = played.summary
+    findings, warnings = (*summary.findings, *_findings(played)), (*summary.warnings, *_excuses(played))
+    return replace(played, summary=replace(summary, findings=findings, warnings=warnings))
+
+
+def _findings(played: Played) -> tuple[Finding, ...]:
+    """The first failure of each program before the first fault, or after the recovery."""
+    first_fault = min((each.started for each in played.effects if each.started is not None), default=inf)
+    recovered = _recovered_at(played)
+    findings: dict[str, Finding] = {}
+    asserted = {each.monitor for each in played.summary.findings}  # They have printed VIOLATION.
+    for each in _failures(played.history.operations):
+        ended = each.completed or each.invoked
+        if (ended < first_fault or each.invoked >= recovered) and not _is_too_early(each, played):
+            when = "before any fault" if ended < first_fault else "after the recovery"
+            sentence = f"{when}, with $ID {each.input}: {each.error}"
+            finding = Finding(monitor=each.f, sentence=sentence, node=each.node or "", time=ended, is_check=True)
+            findings.setdefault(each.f, finding)
+    return tuple(each for each in findings.values() if each.monitor not in asserted)
+
+
+def _excuses(played: Played) -> tuple[str, ...]:
+    """The excuse for the programs that have failed while the application was starting."""
+    early = {each.f: each.error for each in _failures(played.history.operations) if _is_too_early(each, played)}
+    return tuple(
+        f"{EXCUSED}{name} failed before any test had succeeded, and passed later ({error}); "
+        "a `healthcheck` lets the tests wait until the application is ready"
+        for name, error in early.items()
+    )
+
+
+def _failures(operations: Sequence[Operation]) -> Iterator[Operation]:
+    return (each for each in operations if _FAILED.match(each.error or ""))
+
+
+def _is_too_early(failed: Operation, played: Played) -> bool:
+    """Whether it began in the warm-up, which lasts until any program has succeeded, and has succeeded later."""
+    successes = [each for each in played.history.operations if each.outcome == "ok"]
+    return any(each.f == failed.f for each in successes) and not any(each.precedes(failed) for each in successes)
+
+
+def _recovered_at(played: Played) -> float:
+    """When each program had succeeded again for each client that ran it after the last fault."""
+    healed = played.summary.healed_at
+    if healed is None:
+        return inf
+    calm = max((healed, *(each.stopped or inf for each in played.effects if each.started is not None)))
+    successes: dict[object, float] = {}
+    for each in (each for each in played.history.operations if each.invoked >= calm):
+        time = (each.completed or inf) if each.outcome == "ok" else inf
+        successes[each.node, each.f] = min(time, successes.get((each.node, each.f), inf))
+    return max(successes.values(), default=inf)
