@@ -27,7 +27,9 @@ def test_the_goal_passes_over_an_invariant_and_says_so(unseen):
     result = run(replace(unseen.test, goal="linearizable"))
     assert not result.found_by
     assert result.record.event_log == unseen.record.event_log
-    assert "invariant accepted-first broken, which --goal linearizable does not count" in result.record.warnings
+    assert (
+        "excused: invariant accepted-first broken, which --goal linearizable does not count" in result.record.warnings
+    )
     assert "--goal linearizable" in result.record.command
 
 

@@ -1,0 +1,56 @@
+"""The blame and the risky moves, on made-up servers whose flaws are known."""
+
+import pytest
+from made_up_runs import SITES, STORE, MadeUpRuns
+
+from splitbrain import Aim, Outline, Plan, Test
+from splitbrain.bench.campaign.job import Job, carry_out
+
+
+def row_of(monkeypatch, server, large=False):
+    MadeUpRuns(monkeypatch, server)
+    aim = Aim(("idle", "burst", "restart"), "kill", "power", 16, enlarges_values=large)
+    options = {"values": "large"} if large else {}
+    test = Test(STORE, world="simulated", options=options, plan=Plan((), Outline("20s"), aim=aim))
+    return carry_out(Job(test=test, blames=True))
+
+
+@pytest.mark.parametrize("site", SITES)
+def test_the_flawed_site_is_the_place(site, monkeypatch):
+    assert row_of(monkeypatch, lambda had: "lost write" if site in had else "valid").place == site
+
+
+def test_a_failure_that_needs_two_sites_has_no_single_place(monkeypatch):
+    row = row_of(monkeypatch, lambda had: "lost write" if {SITES[0], SITES[2]} <= had else "valid")
+    assert (row.grade, row.place, row.sites.blamed) == ("invalid", "", (SITES[2],))
+
+
+def test_a_common_failure_does_not_replace_a_rare_one(monkeypatch):
+    row = row_of(monkeypatch, lambda had: "lost write" if SITES[1] in had else "value nobody wrote")
+    assert (row.name, row.place) == ("lost write", SITES[1])
+    assert [each.name for each in row.others] == ["value nobody wrote"]
+
+
+def test_one_lucky_pass_without_skipped_time_excuses_nothing(monkeypatch):
+    luck = iter(["valid"])
+
+    def server(had):
+        return "valid" if "kill" not in had else "lost write" if "idle" in had else next(luck, "lost write")
+
+    row = row_of(monkeypatch, server)
+    assert (row.grade, row.sites.avoided) == ("invalid", ())
+
+
+@pytest.mark.parametrize(
+    ("needs", "failure", "grade"),
+    [
+        ({"large", "kill"}, "lost write", "invalid"),
+        ({"large", "kill"}, "crash", "crashed"),
+        ({"large"}, "value nobody wrote", "unknown"),
+        ({"large"}, "crash", "valid"),
+    ],
+)
+def test_large_values_excuse_no_wrong_answer(needs, failure, grade, monkeypatch):
+    row = row_of(monkeypatch, lambda had: failure if needs <= had else "valid", large=True)
+    assert row.grade == grade
+    assert failure in " ".join((row.sentence, *row.run_warnings))

@@ -1,0 +1,189 @@
+"""Once any run has shown a violation, the command ends as a failure, or it prints the proof that excuses it.
+
+The judge knows only the made-up runs, the exit code, the output and the stored files.
+"""
+
+import errno
+import json
+from itertools import count
+from pathlib import Path
+from random import Random
+
+import pytest
+from made_up_runs import SITES, STORE, MadeUpRuns
+
+from splitbrain import Fault, Request, Test, Trigger, verify
+from splitbrain.bench.cli.main import run as command
+
+TEST = [STORE, "--world", "simulated", "--seed", "1"]
+SEARCH = ["run", *TEST, "--until-failure", "--seeds", "8", "--shrink"]
+CAMPAIGN = ["campaign", *TEST, "--seeds", "6", "--keep", "1", "--shrink"]
+COMMANDS = {"run": ["run", *TEST, "--shrink"], "search": SEARCH, "campaign": CAMPAIGN}
+FAILURES = ("lost write", "value nobody wrote", "crash")
+RISKY = {"idle", "large"}
+ACCIDENTS = [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device"), ZeroDivisionError("ours")]
+
+
+@pytest.fixture(autouse=True)
+def elsewhere(tmp_path, monkeypatch, brief):
+    monkeypatch.chdir(tmp_path)
+
+
+def random_server(seed):
+    """Each of its flaws needs some faults, and may then show only by chance."""
+    random = Random(seed)
+    causes = ["idle", "idle", "large", "kill", "power", *SITES[:2]]
+    flaws = [
+        ({*random.sample(causes, random.choice((1, 1, 2)))}, random.choice((1, 1, 0.6)), random.choice(FAILURES))
+        for _ in range(random.randint(1, 3))
+    ]
+    return lambda had: next(
+        (name for needs, chance, name in flaws if needs <= had and random.random() < chance), "valid"
+    )
+
+
+def judge(runs, code, printed):
+    failed = [each for each in runs if each.outcome != "valid"]
+    plain = [each for each in failed if not each.had & RISKY]
+    if not failed:
+        assert code == 0
+        return
+    assert failed[0].outcome in printed
+    if plain:
+        assert code == 1
+        assert all(each.outcome in printed for each in plain)
+    elif code == 0:
+        proved = {
+            each.outcome for each in failed if each.had <= RISKY and (each.outcome == "crash" or "idle" in each.had)
+        }
+        excuses = [line for line in printed.splitlines() if "excused: " in line and "To see it: " in line]
+        assert all(each.outcome in proved and any(each.outcome in line for line in excuses) for each in failed)
+    else:
+        assert code in (1, 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", COMMANDS)
+def test_no_failure_of_a_random_server_is_lost(name, share, monkeypatch, capsys):
+    for seed in range(int(60 * share)):
+        made = MadeUpRuns(monkeypatch, random_server(seed))
+        code = command([*COMMANDS[name], "--runs-dir", str(seed)])
+        printed = capsys.readouterr().out
+        assert "internal error" not in printed
+        judge(made.runs, code, f"server {seed}: {printed}")
+
+
+@pytest.mark.slow
+def test_no_failure_is_lost_in_a_test_suite(share, monkeypatch):
+    for seed in range(int(100 * share)):
+        server = random_server(seed)
+        made = MadeUpRuns(monkeypatch, lambda had, server=server: "lost write" if had else server({*SITES, "kill"}))
+        with pytest.raises(AssertionError) as failure:
+            verify(STORE, world="simulated")
+        judge(made.runs, 1, str(failure.value))
+
+
+def with_accidents(monkeypatch, accident, server):
+    """Sets up the runs again and again, each time with the accident one step later after the first failure."""
+    for position in count():
+        steps, hit = count(), []
+
+        def step(phase, steps=steps, hit=hit, position=position):
+            if any(each.outcome != "valid" for each in made.runs) and next(steps) == position:  # noqa: B023
+                hit.append(phase)
+                raise accident
+
+        made = MadeUpRuns(monkeypatch, server, step)
+        yield position, hit
+        if not hit:
+            return
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
+@pytest.mark.parametrize("name", ["run", "search", pytest.param("campaign", marks=pytest.mark.long)])
+def test_an_accident_in_any_later_phase_leaves_the_verdict(name, accident, monkeypatch, capsys):
+    needed, phases = "kill" if name == "run" else SITES[1], set()
+    for position, hit in with_accidents(monkeypatch, accident, lambda had: "lost write" if needed in had else "valid"):
+        code = command([*COMMANDS[name], "--runs-dir", str(position)])
+        assert (code, "lost write" in capsys.readouterr().out) == (1, True), (position, hit)
+        assert any('"invalid"' in file.read_text() for file in Path(str(position)).rglob("results.json*"))
+        phases.update(hit)
+    assert phases >= {"story", "repeat", "page", "trial"}
+
+
+@pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
+@pytest.mark.slow
+def test_an_accident_leaves_a_test_of_a_suite_failed(accident, monkeypatch):
+    for _ in with_accidents(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
+        with pytest.raises(AssertionError, match="lost write"):
+            verify(STORE, world="simulated")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
+@pytest.mark.parametrize("later", [["shrink"], ["explain", "--shrink"]], ids=str)
+def test_an_accident_in_a_later_command_leaves_the_verdict(later, accident, monkeypatch):
+    MadeUpRuns(monkeypatch, lambda had: "lost write")
+    assert command(["run", *TEST]) == 1
+    recorded = str(Path("runs/latest").resolve())
+    for position, hit in with_accidents(monkeypatch, accident, lambda had: "lost write" if had else "valid"):
+        assert command([*later, recorded]) == 1, (position, hit)
+
+
+def test_the_failure_is_printed_and_stored_before_its_first_repeat(monkeypatch, capsys):
+    seen = []
+
+    def step(phase):
+        if phase == "run" and len(made.runs) == 1:
+            seen.extend((capsys.readouterr().err, json.loads(Path("runs/latest/results.json").read_text())["cause"]))
+
+    made = MadeUpRuns(monkeypatch, lambda had: "lost write", step)
+    assert command(SEARCH[:-1]) == 1
+    assert ["lost write" in each for each in seen] == [True, True]
+
+
+@pytest.mark.parametrize("arguments", [SEARCH[:-1], CAMPAIGN[:-1]], ids=["search", "campaign"])
+@pytest.mark.parametrize(
+    ("needs", "code", "words"),
+    [
+        ({"idle"}, 0, "This also happens with skipped time alone"),
+        ({"idle", "kill"}, 2, "it fails only with skipped time"),
+        ({"idle", SITES[2]}, 1, f"before {SITES[2]}"),
+        ({"power"}, 1, "lost write"),
+    ],
+    ids=["a deadline", "a deadline at the start", "a slow timer", "no sync"],
+)
+def test_skipped_time_excuses_only_what_it_causes_alone(arguments, needs, code, words, monkeypatch, capsys):
+    MadeUpRuns(monkeypatch, lambda had: "lost write" if needs <= had else "valid")
+    assert command(arguments) == code
+    assert words in capsys.readouterr().out
+
+
+def test_the_command_of_an_excuse_shows_the_failure_and_is_printed_even_when_quiet(monkeypatch, capsys):
+    made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
+    assert command([*SEARCH, "-q"]) == 0
+    shown = capsys.readouterr().out.partition("To see it: splitbrain ")[2].splitlines()[0]
+    assert command(shown.split()) == 1
+    assert made.runs[-1].had == {"idle"}
+
+
+def test_a_known_cause_hides_no_failure_of_its_repeats(monkeypatch, capsys):
+    made = MadeUpRuns(monkeypatch, lambda had: "lost write" if had else "crash")
+    Path("night.toml").write_text(f'system = "{STORE}"\nworld = "simulated"\nseeds = 2\nknown = ["lost write"]\n')
+    assert command(["campaign", "night.toml", "--shrink"]) == 1
+    assert all(each.test.requests for each in made.runs if each.outcome == "crash"), "only trials of shrinking crash"
+    assert "crash" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("flawed", [*SITES, None])
+def test_a_kept_test_whose_site_is_gone_tries_the_present_ones(flawed, monkeypatch, capsys):
+    MadeUpRuns(monkeypatch, lambda had: "lost write" if flawed in had else "valid")
+    kill = Fault(family="kill", at=Trigger(moment="point", type="remove journal"), lasts="1s")
+    kept = Test(STORE, world="simulated", schedule=[kill], requests=[Request("read", "x", thread=0, at="1s")])
+    if flawed:
+        with pytest.raises(AssertionError, match="lost write"):
+            verify(kept)
+    else:
+        verify(kept)
+        assert "no server comes to the site 'remove journal' any more" in capsys.readouterr().out

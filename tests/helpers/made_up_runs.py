@@ -1,0 +1,114 @@
+"""Runs of a simulated server whose faults and answers are made up, so that no tracer is needed.
+
+Only the world is replaced. The checkers, the search, the files and the output are the real ones.
+"""
+
+from contextlib import AbstractContextManager
+from importlib import import_module
+from typing import NamedTuple
+
+from splitbrain import Fault, History, Test, Trigger
+from splitbrain.bench.campaign.in_process import Here
+from splitbrain.bench.judging.played import Played, Summary
+from splitbrain.bench.worlds.world import Trace, WorldRecord
+from splitbrain.histories.event import Completion, Invocation
+from splitbrain.nemesis.fault import Effect, Place
+from splitbrain.reports.record import Crash, Liveness
+from splitbrain.support.units import SECOND
+
+STORE = "compacting_store:system"
+SITES = ("create new", "remove log", "rename new to data", "truncate index")
+READS = {"valid": 2, "lost write": None, "value nobody wrote": 99, "crash": 2}
+"""For each outcome, the answer to the last reads."""
+FAMILIES = {"idle": "idle", "restart": "kill", "blackout": "power"}
+RUN = import_module("splitbrain.bench.run")
+
+
+class Made(NamedTuple):
+    """A run. `had` has the families of its plain faults, the sites of its aimed ones, and `large` for large values."""
+
+    test: Test
+    had: frozenset[str]
+    outcome: str
+
+
+class MadeUpRuns:
+    """`server` gives the outcome of a run from what it had. `step` is called in each phase, and may raise."""
+
+    def __init__(self, monkeypatch, server, step=lambda phase: None):
+        self.runs = []
+        self._server, self._step = server, step
+        monkeypatch.setattr(RUN, "_drive", self._drive)
+        monkeypatch.setattr(RUN._Analysis, "_story_of_programs", lambda _: step("story") or (None, None))
+        monkeypatch.setattr(RUN._Analysis, "_repeat", lambda _: step("repeat"))
+        monkeypatch.setattr("splitbrain.reports.page.render", lambda *_, **__: step("page") or "a page")
+        monkeypatch.setattr("splitbrain.bench.driving.preparation.require_world", lambda *_, **__: None)
+        monkeypatch.setattr("splitbrain.bench.cli.campaign.require_platform", lambda *_: None)
+        monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_, early: _InProcess(None, early))
+
+    def _drive(self, prepared, keeper, *_):
+        test, interrupted = prepared.test, ""
+        try:
+            self._step("trial" if test.requests else "run")
+        except KeyboardInterrupt:
+            interrupted = RUN.BY_USER
+        hits = _hits(test)
+        had = frozenset(hits) | {value for name, value in test.options if name == "values"}
+        outcome = "valid" if interrupted else self._server(had)
+        self.runs.append(Made(test, had, outcome))
+        faults = tuple(_fault(unit, hit) for unit, hit in enumerate(hits))
+        events = _events(READS[outcome])
+        for event in events:
+            keeper.write(event)
+        crash = Crash(node="n1", sentence="n1 ended by itself, with code 1: a crash", time=9 * SECOND)
+        liveness = Liveness(promised=False, met=False, sentence="not judged")
+        summary = Summary(4, None, 10 * SECOND, (), (), liveness, crashes=(crash,) * (outcome == "crash"))
+        world = WorldRecord(
+            effects=tuple(map(_effect, faults)),
+            trace=Trace(hash=outcome),
+            moments=tuple(Trigger(moment="point", node="n1", type=site) for site in SITES),
+            file_operations=SITES,
+        )
+        played = Played(History.from_events(events), summary, faults, world, interrupted)
+        timing = RUN.Timing({fault.unit: fault.begins for fault in faults}, chosen=faults)
+        return RUN._Driven(played, events, (), None, timing)
+
+
+class _InProcess(Here, AbstractContextManager):
+    def __exit__(self, *_):
+        pass
+
+
+def _hits(test):
+    if aim := test.plan and test.plan.aim:
+        sites = [site for site in SITES if site in (aim.only or SITES) and site not in aim.spared]
+        return [*(FAMILIES[move] for move in aim.moves if move in FAMILIES), *sites[: aim.most]]
+    if test.requests:
+        hits = (getattr(fault.at, "type", fault.family) for fault in test.schedule)
+        return [hit for hit in hits if hit in (*SITES, *FAMILIES.values())]
+    return [] if test.faults == "none" else ["kill"]
+
+
+def _fault(unit, hit):
+    at = 3 * SECOND + unit * SECOND // 10
+    if hit in SITES:
+        return Fault(unit=unit, family="kill", at=Trigger(moment="point", type=hit, after=at), lasts=SECOND // 20)
+    return Fault(unit=unit, family=hit, at=at, lasts=SECOND // 20, delay=SECOND * (hit != "kill"))
+
+
+def _effect(fault):
+    site = getattr(fault.at, "type", None)
+    place = site and Place(server="n1", site=site, operation=site, words=f"before {site}", in_recovery=False)
+    start, stop = fault.begins, fault.begins + fault.lasts
+    return Effect(
+        unit=fault.unit, family=fault.family, started=start, stopped=stop, targets=("n1",), count=1, place=place
+    )
+
+
+def _events(read):
+    events = []
+    for number, (time, f, value) in enumerate([(1, "write", 1), (2, "write", 2), (7, "read", None), (8, "read", None)]):
+        events.append(Invocation(operation=number, process=0, f=f, key="x", input=value, time=time * SECOND))
+        output = read if f == "read" else None
+        events.append(Completion(operation=number, process=0, outcome="ok", output=output, time=time * SECOND + 1000))
+    return events

@@ -1,0 +1,57 @@
+"""The aimer's rules, on seeded visits of made-up servers."""
+
+from itertools import count
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+
+from splitbrain import Aim, FaultModel, Tolerance
+from splitbrain.nemesis.aiming.aimer import Aimer
+from splitbrain.support.units import SECOND
+
+SITES = [f"create {name} > remove log" for name in "abcdefgh"]
+NAMES = ("n1", "n2", "n3")
+
+
+def aimer_of(seed, kill=1, **aim):
+    model = FaultModel(groups={"servers": Tolerance(kill=kill)}, liveness=None, note="")
+    aimer = Aimer(Aim((), "kill", None, **{"most": 100, **aim}), model, count(), seed)
+    aimer.see({name: SimpleNamespace(up=True, tries=0) for name in NAMES}, dict.fromkeys(NAMES, "servers"))
+    return aimer
+
+
+def hits(aimer, seed):
+    """Each server visits each site, in a random order. Returns the triggers of the chosen faults."""
+    visits = [(name, site) for name in NAMES for site in SITES]
+    Random(seed).shuffle(visits)
+    faults = [aimer.choose(name, site, step * SECOND) for step, (name, site) in enumerate(visits)]
+    assert all((fault.at.node, fault.at.type) == visit for fault, visit in zip(faults, visits, strict=True) if fault)
+    return [fault.at for fault in faults if fault]
+
+
+@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize(
+    ("aim", "expected"),
+    [
+        ({}, SITES),
+        ({"spared": tuple(SITES[:2])}, SITES[2:]),
+        ({"tried": tuple((site, 1) for site in SITES[:5])}, SITES[5:]),
+        ({"only": (SITES[3],), "most": 2}, [SITES[3]] * 2),
+        ({"kill": 0}, []),
+    ],
+)
+def test_it_tries_each_wanted_site_once(aim, expected, seed):
+    assert sorted(each.type for each in hits(aimer_of(seed, **aim), seed)) == expected
+
+
+@pytest.mark.parametrize("most", [0, 1, 5])
+def test_fewer_faults_are_the_first_ones_of_the_whole_run(most):
+    """The blame's search for the smallest number rests on this."""
+    assert hits(aimer_of(1, most=most), 1) == hits(aimer_of(1), 1)[:most]
+
+
+def test_only_the_server_that_recovers_is_stopped_again():
+    aimer = aimer_of(0)
+    aimer.level, aimer.servers["n2"].tries = 2, 1
+    assert {each.node for each in hits(aimer, 0)} == {"n2"}
