@@ -21,6 +21,7 @@ from splitbrain.support.tracebacks import line_of
 from ..aftermath import Aftermath
 from ..aiming.aimed_run import AimedRun
 from ..aiming.run_sites import sites_of
+from ..definition.catalogue import reading_once
 from ..definition.test import Test
 from ..driving.replay_command import command, replay_command
 from ..run import Progress, Recording, RunResult, run
@@ -60,6 +61,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         return not kind_of_test(self.test).repeatable
 
 
+@reading_once()
 def carry_out(
     job: Job,
     progress: Callable[[Progress], None] | None = None,

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from splitbrain.reports.failure import fails_alike
 
+from ..definition.catalogue import reading_once
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
 from ..run import RunResult
@@ -204,6 +205,7 @@ class Search:
         return True
 
 
+@reading_once()
 def shrink(
     result: RunResult,
     *,

@@ -128,10 +128,6 @@ class LineTracer:
         return caller
 
 
-_FUNCTION: Final = 1
-"""The flag CO_OPTIMIZED, which functions have and the bodies of classes lack."""
-
-
 def _line(frame: FrameType | None) -> str:
     return "" if frame is None else f"{file_of(frame)}:{frame.f_lineno}"
 
