@@ -63,7 +63,7 @@ def _binary(body: Cursor, column: Column) -> Cell:
     if column.type == _FLOAT:
         return f"{struct.unpack('<f', body.take(4))[0]:.7g}"
     if column.type == _DOUBLE:
-        return str(struct.unpack("<d", body.take(8))[0])
+        return str(struct.unpack("<d", body.take(8))[0]).removesuffix(".0")  # JavaScript sends all numbers so.
     if column.type == _NULL:
         return None
     data = _string(body)

@@ -55,7 +55,7 @@ _SCALARS: Final[Mapping[int, Callable[[bytes], object]]] = {
     16: lambda data: "t" if any(data) else "f",
     **dict.fromkeys((20, 21, 23, 26), _integer),
     700: lambda data: f"{struct.unpack('!f', data)[0]:.7g}",
-    701: lambda data: struct.unpack("!d", data)[0],
+    701: lambda data: str(struct.unpack("!d", data)[0]).removesuffix(".0"),
     1082: lambda data: (_EPOCH + timedelta(days=_integer(data))).date(),
     **dict.fromkeys((1114, 1184), lambda data: _EPOCH + timedelta(microseconds=_integer(data))),
     1700: _numeric,
