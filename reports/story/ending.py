@@ -47,8 +47,9 @@ def ended(draft: Story, faults: Sequence[Hit], repeats: Repeats | None = None) -
         steps = _with_end(steps, fault, end)
     needs = tuple(dict.fromkeys((*(each.unit for each in repeats.needed), *draft.needs)))
     story = replace(draft, sentences=tuple(with_again(steps)), needs=needs)
-    note = f"{_on_faults(story, told, repeats)} {draft.note}".strip()
-    return replace(story, note=note, needs_no_fault=repeats.minimal is not None and not needs)
+    is_minimal = repeats.minimal is not None
+    known = _all_needed(repeats, faults) if is_minimal else _on_faults(story, told, repeats)
+    return replace(story, note=f"{known} {draft.note}".strip(), needs_no_fault=is_minimal and not needs)
 
 
 def _with_starts(drafted: Sequence[Sentence], faults: Sequence[Hit]) -> list[Sentence]:
@@ -117,8 +118,6 @@ def _has_note(step: Sentence, label: str) -> bool:
 
 
 def _on_faults(story: Story, told: Sequence[Hit], repeats: Repeats) -> str:
-    if repeats.minimal is not None:
-        return _all_needed(repeats.needed, repeats.clock)
     starts = [each for each in story.sentences if _begins_fault(each)]
     begun = [fault for fault in told if any(_tells(each, fault) for each in starts)]
     is_in_doubt = bool(repeats.untried) or any(not each.place and each.unit not in story.needs for each in begun)
@@ -128,8 +127,13 @@ def _on_faults(story: Story, told: Sequence[Hit], repeats: Repeats) -> str:
     return UNTRIED * is_in_doubt
 
 
-def _all_needed(effects: Sequence[Effect], clock: TimeFormat) -> str:
-    names = [f"{each.family} {each.detail} ({clock.between(each.started, each.stopped)})" for each in effects]
+def _all_needed(repeats: Repeats, faults: Sequence[Hit]) -> str:
+    """A kill ends with the restart, as in the history. Its effect lasts until the server is seen to be ready."""
+    stops = {each.unit: each.stop for each in faults}
+    names = [
+        f"{each.family} {each.detail} ({repeats.clock.between(each.started, stops.get(each.unit, each.stopped))})"
+        for each in repeats.needed
+    ]
     if not names:
         return NO_FAULT
     if len(names) == 1:

@@ -18,7 +18,7 @@ from ..server_record import ServerRecord
 from ..words import plain
 from .causes import of_fault
 from .event_sentences import listed
-from .roles import leading_role
+from .roles import leading_role, next_role
 from .story import Sentence
 
 MOST_SUSPECTS, MOST_OTHERS = 3, 2
@@ -38,12 +38,13 @@ _MOST_DISRUPTIVE: Final = (*STOPS, "partition")
 class Hit(Span):
     """A fault with all that a story says of it. A power failure starts when the power fails, after the disk's stall.
 
-    `leaders` are the stopped servers that led, with their roles. `place` is where in its work a server was stopped, if
-    repeats have shown that this matters. `losses` replaces the files of `detail`. `holds_value` says that the fault
-    has held or dropped the value of the missed write.
+    `leaders` are the stopped servers that led, with their roles, and `still_leading` those that reported the same role
+    afterwards. `place` is where in its work a server was stopped, if repeats have shown that this matters. `losses`
+    replaces the files of `detail`. `holds_value` says that the fault has held up the value of the missed write.
     """
 
     leaders: tuple[tuple[str, str], ...] = ()
+    still_leading: tuple[tuple[str, str], ...] = ()
     place: str = ""
     losses: str | None = None
     holds_value: bool = False
@@ -77,7 +78,8 @@ def hits_of(history: History, servers: ServerRecord | None = None, effects: Sequ
         stopped = span.targets if span.family in STOPS else ()
         leaders = tuple((name, role) for name in stopped if (role := leading_role(servers, name, span.start)))
         detail = details.get(span.unit, span.detail)
-        hits.append(Hit(span.unit, span.family, span.start, span.stop, span.targets, detail, leaders))
+        unaware = tuple((name, role) for name, role in leaders if next_role(servers, name, span.stop) == role)
+        hits.append(Hit(span.unit, span.family, span.start, span.stop, span.targets, detail, leaders, unaware))
     return hits
 
 
@@ -116,7 +118,7 @@ def start_of(fault: Hit) -> Sentence:
 def end_of(fault: Hit, faults: Sequence[Hit]) -> Sentence:
     """The end of a fault that has one. `faults` are all those of the run."""
     assert fault.stop is not None
-    text, label = _end(fault, faults, dict(fault.leaders))
+    text, label = _end(fault, faults, dict(fault.still_leading))
     mark = replace(start_of(fault).marks[0], time=fault.stop, label=label, text=text)
     return Sentence(time=fault.stop, node="", text=text, aside=True, marks=(mark,))
 

@@ -39,6 +39,13 @@ def leading_role(servers: ServerRecord | None, server: str, time: int) -> str:
     return last.role if last and last.role in PRIMARY_ROLES and last.end > time - ROLE_LAG else ""
 
 
+def next_role(servers: ServerRecord | None, server: str, time: int | None) -> str:
+    """The first role that a server is known to have after a time; "" if there is none."""
+    roles = servers.roles if servers and time is not None else ()
+    later = sorted((each.start, each.role) for each in roles if each.server == server and each.end > (time or 0))
+    return later[0][1] if later else ""
+
+
 def failovers(servers: ServerRecord, first: int, last: int, faults: Sequence[Span]) -> list[Sentence]:
     """The first and the last change of leader between two times, or else the last one under a fault of that time."""
     changes = list(new_leaders(servers, faults))

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
+from oracles.story_reader import untruths
 from seed_search import seeds
 from stored_plans import stored
 
@@ -29,6 +30,8 @@ def assert_true(result: RunResult) -> None:
     messages = {(each["kind"], each["src"], each["dst"], each["time"]) for each in lines}
     received = {(each["dst"], each["type"], each["src"], each["time"]) for each in lines if each["kind"] == "deliver"}
     servers = json.loads((directory / "servers.json").read_text())
+    times = [(each["src"], each["dst"], each["sent"], each["time"]) for each in lines if each["kind"] == "deliver"]
+    assert not untruths(story.sentences, result.history, times)
     for sentence in story.sentences:
         if at := re.match(rf"(c\d+) .*? at ({'|'.join(servers['names'])})\b", sentence.text):
             assert sentence.operation is not None, sentence.text

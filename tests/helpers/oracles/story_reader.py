@@ -20,7 +20,7 @@ BACK = re.compile(rf"{NAMES} (?:continues?|starts? again|restarts)")
 ACTS = (
     rf"^({NAME}) (?:gets|becomes|runs its timer|goes on|raises|answered|reports|logs|ends by itself|→) ?",
     rf" at ({NAME}), which (?:sends|answers|acknowledges|refuses|has)",
-    rf" ends(?: through {NAME})?: ({NAME}) ",
+    rf"^{NAME}'s .* ends(?: through {NAME})?: ({NAME}) ",
     rf"^When ({NAME}) acknowledged",
     rf"^{NAME} → ({NAME}): .* ⇒ ",
 )

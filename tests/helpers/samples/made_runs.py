@@ -1,0 +1,70 @@
+"""Failed runs of real servers that are made by hand, with their traffic. Times are milliseconds."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from msgspec.structs import replace
+from oracles.story_reader import untruths
+
+from splitbrain.bench.inquiry.tellers import FailedRun, story_of_programs
+from splitbrain.bench.judging.played import Played, Summary
+from splitbrain.bench.worlds.world import Trace, WorldRecord
+from splitbrain.histories.event import Completion, Invocation, NemesisEvent
+from splitbrain.histories.history import History
+from splitbrain.nemesis.fault import Effect, Fault, Unit
+from splitbrain.reports.server_record import ServerRecord
+from splitbrain.reports.story.transfer import Transfer
+
+from .handmade import MS, judge, record
+
+
+class MadeRun:
+    def __init__(self, *servers: str) -> None:
+        self.servers = ServerRecord(names=servers, asked={}, roles=(), logs=())
+        self.events, self.transfers, self.calls, self.effects, self.units = [], [], [], [], []
+
+    def send(self, src: str, dst: str, at: float, data: bytes, takes: float = 0.1, connection: int = 0) -> None:
+        dialler = next((each.src for each in self.transfers if each.connection == connection), src)
+        times = round(at * MS), round((at + takes) * MS)
+        self.transfers.append(Transfer(connection, dialler, 1, src, dst, len(data), *times, takes > 5, data))
+
+    def operation(
+        self, client: str, server: str, f: str, value: Any, first: int, last: int, outcome: Any = "ok"
+    ) -> None:
+        """The server answers one millisecond before the end."""
+        number, given = len(self.servers.asked), None if f == "read" else value
+        self.servers.asked[number] = server
+        both = {"operation": number, "process": number}
+        self.events.append(Invocation(**both, f=f, key="x", input=given, time=first * MS, node=client))
+        self.events.append(Completion(**both, outcome=outcome, output=None if given else value, time=last * MS))
+        self.send(client, server, first, f"{f} {given}".encode())
+        self.send(server, client, last - 1, b"ok")
+
+    def fault(self, family: Any, on: str, first: int, last: int, grudge: Sequence = (), stall: int = 0, **more: Any):
+        unit, targets = len(self.effects), tuple(name for name in self.servers.names if name in on)
+        start = NemesisEvent(what="start", time=first * MS, unit=unit, fault=family, targets=targets, detail=on)
+        self.events += [start, NemesisEvent(what="stop", time=last * MS, unit=unit, fault=family)]
+        effect = Effect(unit=unit, family=family, started=first * MS, stopped=last * MS, targets=targets, count=1)
+        self.effects.append(replace(effect, **{"detail": on, **more}))
+        self.units.append(
+            Unit(fault=Fault(unit=unit, family=family, at=first * MS, lasts=MS, delay=stall * MS), grudge=tuple(grudge))
+        )
+
+    def failed(self, *, minimal: bool = False, blamed: int = 0, **recorded: Any) -> FailedRun:
+        """All operations are the evidence of a stale read, unless `recorded` has another failure."""
+        history = History.from_events(sorted(self.events, key=lambda each: each.time))
+        verdicts = [] if recorded else [judge(history, "stale read", range(len(history)))]
+        made = record(**{"findings": (), "effects": tuple(self.effects), "ended_at": 10_000 * MS, **recorded})
+        trace = Trace(transfers=sorted(self.transfers, key=lambda each: each.arrived), file_calls=self.calls)
+        world = WorldRecord(effects=made.effects, servers=self.servers, trace=trace)
+        summary = Summary(len(history), None, made.ended_at, tuple(self.units), made.findings, made.liveness)
+        played = Played(history, summary, [each.fault for each in self.units], world)
+        return FailedRun(played=played, events=(), record=made, verdicts=verdicts, minimal=minimal, blamed=blamed)
+
+    def told(self, **options: Any) -> list[str]:
+        """The steps and the note of its story, which must be true in time."""
+        failed = self.failed(**options)
+        self.story, self.servers_after = story_of_programs(failed)
+        messages = [(each.src, each.dst, each.sent, each.arrived) for each in self.transfers]
+        assert not untruths(self.story.sentences, failed.history, messages)
+        return [*(each.text for each in self.story.sentences), self.story.note]
