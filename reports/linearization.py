@@ -167,6 +167,8 @@ class _Words:
             return "the model does not allow this operation here"
         # Some models also accept None, from a system that leaves the answer out.
         outputs = [each for each in outputs if each is not None] or outputs
+        if len(outputs) == 1 and (elements := _other_elements(outputs[0], wrong.output)):
+            return f"the answer {elements}"
         if outputs == [refusal.state]:
             allowed = self._states(outputs)
         elif self._model.agrees is values.same or all(isinstance(each, int | str | None) for each in outputs):
@@ -198,6 +200,16 @@ def _label(operation: Operation, limit: int) -> str:
     if operation.f == "cas":
         asked = asked.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
     return clipped(asked, limit) + ("" if answered == "done" else f" → {_short(answered, limit)}")
+
+
+def _other_elements(allowed: object, answered: Value) -> str:
+    """How the answer differs from a set, as in `lacks {3}`; "" if that is not the trouble."""
+    if not (isinstance(allowed, frozenset) and isinstance(answered, tuple)):
+        return ""
+    if not values.SIMPLE.issuperset(map(type, (*allowed, *answered))):
+        return ""  # A model may keep other elements in a form of its own.
+    differences = {"lacks": allowed.difference(answered), "has in addition": frozenset(answered) - allowed}
+    return " and ".join(f"{verb} {clipped(_value(those), LONG // 2)}" for verb, those in differences.items() if those)
 
 
 def _value(value: object) -> str:

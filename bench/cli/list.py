@@ -219,7 +219,7 @@ def runs(directory: Path) -> list[Document]:
 
 def _row(run: KeptRun) -> Sequence[str]:
     when = datetime.fromtimestamp(run.ended).strftime("%Y-%m-%d %H:%M")
-    return shown_path(run.directory), when, run.grade, f"{run.system}, seed {run.seed}: {run.sentence}"
+    return shown_path(run.directory), when, run.grade, f"{run.name}, seed {run.seed}: {run.sentence}"
 
 
 def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:

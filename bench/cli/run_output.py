@@ -200,4 +200,17 @@ def _files(result: RunResult) -> list[Line]:
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
     events = [*explain_hint(result.record, result.directory), *simulator_hint(result.test, result.record)]
     advice = [Line(ADVICE[result.grade])] if result.grade in ADVICE else []
-    return [*advice, *events, Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"), *more]
+    return [
+        *advice,
+        *events,
+        Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"),
+        *more,
+        *_packet_hints(result.record),
+    ]
+
+
+def _packet_hints(record: RunRecord) -> list[Line]:
+    """The lines that help to read the packets of simulated servers."""
+    addresses = dict(record.facts).get("addresses")
+    polls = "This filter hides what servers send to themselves, such as the polls of `role`: ip.src != ip.dst"
+    return [Line(f"Addresses in the packets: {addresses}", "dim"), Line(polls, "dim")] if addresses else []

@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class KeptRun:
-    """A run that is kept: when it ended is in seconds since 1970."""
+    """A run that is kept: when it ended is in seconds since 1970. `name` is the one that its `system` declares."""
 
     directory: Path
     ended: float
@@ -28,6 +28,7 @@ class KeptRun:
     bug: str | None = None
     options: tuple[tuple[str, str], ...] = ()
     operations: int = 0
+    name: str = ""
 
     @property
     def exit_code(self) -> int:
@@ -48,7 +49,8 @@ def kept_run(directory: Path) -> KeptRun | None:
     results = results or _Results(_Record("interrupted", "the run did not finish"))
     test, record, violation = recorded.test, results.record, results.violation.sentence if results.violation else ""
     judged = (record.grade, record.sentence, results.cause, violation)
-    return KeptRun(directory, ended, test.system, test.seed, *judged, test.bug, test.options, results.operations)
+    name = dict(record.facts).get("system", test.system) if ":" in test.system else test.system
+    return KeptRun(directory, ended, test.system, test.seed, *judged, test.bug, test.options, results.operations, name)
 
 
 class _Test(msgspec.Struct):
@@ -65,6 +67,7 @@ class _Recorded(msgspec.Struct):
 class _Record(msgspec.Struct):
     grade: str
     sentence: str
+    facts: tuple[tuple[str, str], ...] = ()
 
 
 class _Violation(msgspec.Struct):

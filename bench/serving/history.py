@@ -70,6 +70,7 @@ def _cell(mark: Mark | None) -> Cell:
     if mark is None:
         return Cell()
     if not mark.is_seen:
-        return Cell("not seen" if mark.status == "known" else mark.status, tone_of(mark.status))
+        tone = "unsure" if mark.status == "not seen" else tone_of(mark.status)
+        return Cell("not seen" if mark.status == "known" else mark.status, tone)
     runs = counted(mark.tests, "run") if mark.tests else counted(mark.repeats, "repeat")
     return Cell(runs, tone_of(mark.status))

@@ -207,10 +207,20 @@ class RunIndex:
                 replace(each.section(kept.pop(folder, [])), outcome=outcomes.get(folder, "") if each.page else "")
                 for folder, each in campaigns.items()
             ]
-        alone = [entry for entries in kept.values() for entry in entries]
+            names = {run.system: run.name for _, run in self._kept.values() if run is not None}
+        # A test of pytest finds a system under another module than a campaign does. It is one system all the same.
+        systems = {each.name_of(group.kind.system): group.kind.system for each in whole for group in each.groups}
+        for module, name in sorted(names.items()):
+            systems.setdefault(name, module)
+        alone = [
+            replace(entry, kind=entry.kind._replace(system=systems[names[entry.kind.system]]))
+            for entries in kept.values()
+            for entry in entries
+        ]
         if alone:
             groups = _groups(Counter(entry.kind for entry in alone), alone)
-            whole.append(Section("", "", max(entry.ended for entry in alone), groups))
+            labels = Labels(names={module: name for name, module in systems.items()})
+            whole.append(Section("", "", max(entry.ended for entry in alone), groups, labels))
         kinds = {group.kind for section in whole for group in section.groups}
         sections = [replace(each, groups=[group for group in each.groups if is_chosen(group.kind)]) for each in whole]
         sections = [each for each in sections if each.groups or not (system or cause)]

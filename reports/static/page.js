@@ -2,7 +2,8 @@
 document.documentElement.classList.add("scripted");
 document.addEventListener("DOMContentLoaded", () => {
   if (location.protocol !== "file:" || !location.pathname.endsWith("/report.html")) return;
-  const folder = decodeURIComponent(location.pathname).replace(/^\/(?=[A-Za-z]:)|\/report\.html$/g, "");
+  const absolute = decodeURIComponent(location.pathname).replace(/^\/(?=[A-Za-z]:)|\/report\.html$/g, "");
+  const folder = absolute.replace(/^.*\/(?=runs\/)/, ""); // as the terminal names it
   const quoted = /^[\w./:@+-]+$/.test(folder) ? folder : `'${folder.replaceAll("'", "'\\''")}'`;
   for (const run of document.querySelectorAll(".command .run")) run.textContent = quoted;
 });

@@ -173,3 +173,11 @@ def test_git_ignores_only_a_folder_of_runs_that_the_command_created(printed):
 )
 def test_causes_are_shown_in_plain_words(cause, shown):
     assert title(cause) == shown
+
+
+def test_the_list_of_runs_fits_80_columns(printed):
+    printed(1, "run", *BUG, "--seed", 1, "--operations", 5)
+    head, *reason = printed(0, "list", "runs")
+    assert head.endswith("invalid")
+    assert reason
+    assert all(re.match(r"    \S", line) and len(line) <= 80 for line in reason)

@@ -319,3 +319,16 @@ def test_a_fault_after_the_heal_does_not_make_up_for_faults_that_turned_all_clie
     assert record.effects[1].count
     assert record.grade == "vacuous"
     assert record.sentence.startswith("no fault was tested (1 pause)")
+
+
+def test_writes_after_a_permanent_crash_are_counted_apart():
+    tested = run("paxos", faults=[Fault(family="crash", on="s5", at="100ms")], operations=30).record.tested
+    assert tested.writes_during_faults == 0 < tested.writes_after_crashes <= tested.writes
+    assert f"0 writes during faults ({tested.writes_after_crashes} more with only permanent crashes)" in tested.phrase
+
+
+def test_the_verdict_counts_one_set_of_operations():
+    result = run("sharded", faults="none", operations=30)
+    strings = sum(each.key != "configuration" for each in result.history)
+    counts = f"{strings} of them succeeded, and {len(result.history) - strings} of other kinds"
+    assert result.record.sentence.startswith(f"{strings} operations on 3 keys linearizable; {counts}")

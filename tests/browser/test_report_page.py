@@ -10,7 +10,7 @@ from failing_runs import EVERY_SYSTEM, failing_run
 from samples.handmade import MS, Step, build, judge, record
 from served_runs import LINE, served
 
-from splitbrain import check
+from splitbrain import check, linearizable
 from splitbrain.bench.cli import main
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports.page import render, render_check
@@ -152,6 +152,7 @@ def test_transactions_show_their_cycle(reader: Reader, tmp_path: Path) -> None:
     )
     page = reader.read(tmp_path / "report.html", ".picture .cycle")
     assert page.locator(".chart .edge").count() == 2
+    assert page.locator(".picture .cycle tspan, .chart .kind").all_text_contents() == ["rw"] * 4
 
 
 @pytest.mark.slow
@@ -182,3 +183,15 @@ def test_the_served_list_is_live_and_compares_two_runs(browser: Any, tmp_path: P
         frames = (page.locator("iframe").nth(n).content_frame for n in range(2))
         assert [frame.locator("header b").first.inner_text() for frame in frames] == ["INVALID", "VALID"]
         assert troubles == []
+
+
+@pytest.mark.slow
+def test_an_order_opens_at_its_wrong_answer_and_shows_states_without_a_script(reader: Reader, tmp_path: Path) -> None:
+    values = [*range(80), HOSTILE]
+    steps: list[Step] = [(n % 3, "write", value, None, "ok", 2 * n, 2 * n + 1) for n, value in enumerate(values)]
+    history = build([*steps, (0, "read", None, 79, "ok", 200, 201)])
+    page = render(record(), history, [check(history, "register")], checkers=[linearizable("register")])
+    (tmp_path / "report.html").write_text(page, "utf-8")
+    assert 0 < reader.read(tmp_path / "report.html").locator(".stuck").bounding_box()["x"] < NARROW["width"]
+    reader.plain.locator(".placed").last.hover(force=True)
+    assert 'State before: 79\nState after: "</script>' in reader.plain.locator("[role=tooltip]:visible").inner_text()

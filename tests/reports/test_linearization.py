@@ -1,0 +1,86 @@
+"""The drawing of an order: its words, and that its geometry tells the truth."""
+
+import re
+from itertools import combinations, pairwise
+
+import pytest
+from samples import busy_clients, valid_histories
+from samples.handmade import build, record
+
+from splitbrain import Budget, History, Model, linearizable
+from splitbrain.bench.cli import main
+from splitbrain.checkers.models.catalogue import MODELS
+from splitbrain.histories.store import save
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.linearization import linearization_of
+from splitbrain.reports.timeline import Axis, timeline
+
+WRITE = (0, "write", 1, None, "ok", 0, 1)
+TICKETS = Model("tickets", {"next"}, 0, lambda state, _: ((state + 1, state + 1),))
+
+
+def found(history, model):
+    checker = linearizable(model)
+    return linearization_of(JudgedRun(record(), history, [checker.check(history, Budget())]), [checker])
+
+
+@pytest.mark.parametrize(
+    ("model", "steps", "reasons"),
+    [
+        (
+            "register",
+            [WRITE, (1, "write", 2, None, "info", 2, None), (2, "read", None, None, "ok", 3, 4)],
+            {"1": "the answer would be 1, not null", "2": "the answer would be 2, not null"},
+        ),
+        (
+            "cas-register",
+            [WRITE, (1, "cas", (1, 2), True, "ok", 2, 4), (2, "cas", (1, 3), True, "ok", 3, 5)],
+            {
+                "2": "the answer would be false, not true",
+                "1": "the answer fits, but then process 1's cas 1 to 2 has no place",
+            },
+        ),
+        ("set", [(0, "add", 3, None, "ok", 0, 1), (1, "read", None, (), "ok", 2, 3)], {"{3}": "the answer lacks {3}"}),
+        (TICKETS, [(0, "next", None, 2, "ok", 0, 1)], {"0": "the answer would be 1, not 2"}),
+    ],
+)
+def test_each_possible_state_says_why_it_refuses(model, steps, reasons):
+    (drawing,) = found(build(steps), model).drawings
+    assert {row.state: row.reason for row in drawing.states} == reasons
+
+
+def test_bars_overlap_as_in_time_and_points_ascend_inside_them():
+    kind = next(each for each in busy_clients.KINDS if "crashed" in each.name)
+    (drawing,) = found(History(busy_clients.made(kind, 300)), kind.model).drawings
+    placed = [box for box in drawing.layout.boxes if box.point]
+    assert [box.bar.operation for box in placed] == list(drawing.order.operations[-60:])
+    assert all(box.left < box.point[0] < box.right for box in placed)
+    for one, other in pairwise(placed):
+        assert one.point[0] < other.point[0]
+        assert one.bar.facts["State after"] == other.bar.facts["State before"]
+    for one, other in combinations(sorted(drawing.layout.boxes, key=lambda box: box.left), 2):
+        assert one.top != other.top or one.right < other.left
+        if one.bar.operation.return_ is not None:
+            assert (one.right < other.left) == one.bar.operation.precedes(other.bar.operation)
+
+
+@pytest.mark.parametrize("name", MODELS)
+def test_the_report_of_each_model_has_a_witness(name, tmp_path):
+    save(valid_histories.of_model(name), tmp_path / "h.jsonl")
+    model, page = valid_histories.ARGUMENTS.get(name, name), tmp_path / "report.html"
+    assert main.run(["check", str(tmp_path / "h.jsonl"), "--model", model, "--report", str(page)]) == 0
+    assert 'class="operation placed ok"' in page.read_text("utf-8")
+
+
+def test_a_model_that_raises_costs_only_the_drawing():
+    model = Model("tickets", {"next"}, 0, TICKETS.step, describe_state=lambda state: str(1 / state))
+    assert "ZeroDivisionError" in found(build([(0, "next", None, 1, "ok", 0, 1)]), model).excuse
+
+
+@pytest.mark.parametrize("last", [10**7, 10**10])
+def test_neighbours_in_a_timeline_do_not_melt(last):
+    history = build([(0, "write", n, None, "ok", 2 * n, 2 * n + 2) for n in range(5)])
+    svg = timeline(Axis(0, last, 0), history.operations, {0: "c0"}, [], None, None)
+    bars = [tuple(map(int, bar)) for bar in re.findall(r"M(\d+) (\d+)H(\d+)", svg)]
+    assert len(bars) == 5
+    assert all(one[1] != other[1] or one[2] < other[0] for one, other in combinations(sorted(bars), 2))
