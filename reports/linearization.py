@@ -16,6 +16,7 @@ from splitbrain.checkers.linearizability.ties import settled
 from splitbrain.checkers.models import values
 from splitbrain.checkers.models.model import Model, State
 from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
 from .clients import client_names, renamed
@@ -62,21 +63,25 @@ class Linearization:
     excuse: str = "The order was not found in the few seconds that a report may take"
 
 
-def linearization_of(run: JudgedRun, checkers: Sequence[Checker]) -> Linearization | None:
-    """The orders for the verdict on linearizability, an invalid one first; None if the run has no such verdict."""
+def linearization_of(
+    run: JudgedRun, checkers: Sequence[Checker], adapted: History | None = None
+) -> Linearization | None:
+    """The orders for the verdict on linearizability, an invalid one first; None if the run has no such verdict.
+
+    `adapted` is the history in the words of the model, if the checkers were given another one than the run has.
+    """
     models = {model.name: model for model in map(model_in, checkers) if model is not None}
     for verdict in sorted(run.verdicts, key=bool):
         model = models.get(str(verdict.details.get("model")))
         if model is not None and "witness" in verdict.details and verdict.validity is not Validity.UNKNOWN:
             try:
-                return _linearization(run, model, verdict)
+                return _linearization(run, adapted or run.history, model, verdict)
             except Exception as error:  # A user's model meets states here that the checker has never given it.
                 return Linearization(bool(verdict), excuse=f"Following the model raised {error!r}")
     return None
 
 
-def _linearization(run: JudgedRun, model: Model, verdict: Verdict) -> Linearization:
-    history = run.history
+def _linearization(run: JudgedRun, history: History, model: Model, verdict: Verdict) -> Linearization:
     clock = Deadline(Budget(seconds=None), SECONDS + SECONDS_PER_OPERATION * len(history))
     if history.coarse:
         history, _ = settled(model, history, clock.left())
@@ -86,7 +91,7 @@ def _linearization(run: JudgedRun, model: Model, verdict: Verdict) -> Linearizat
             objects[model.partition(each)].append(each)
     keys = sorted(objects, key=lambda key: -len(objects[key])) if verdict else _invalid_keys(run, verdict)
     culprits = {evidence.culprit for evidence in verdict.evidence}
-    words, drawings = _Words(run, model), []
+    words, drawings = _Words(run, history, model), []
     for key in keys[:KEYS]:
         suspect = next((each for each in objects[key] if each.index in culprits), None)
         order = longest_order(model, objects[key], clock, suspect)
@@ -107,9 +112,9 @@ def _invalid_keys(run: JudgedRun, verdict: Verdict) -> list[Value]:
 class _Words:
     """Puts the operations and states of a run into words."""
 
-    def __init__(self, run: JudgedRun, model: Model) -> None:
+    def __init__(self, run: JudgedRun, history: History, model: Model) -> None:
         self._model = model
-        self._names = client_names(run.history.operations, run.history.labels)
+        self._names = client_names(history.operations, run.history.labels)
         self._clock = format_of(run.history, run.record.started_at)
         self._servers: Mapping[int, str] = run.servers.asked if run.servers else {}
 

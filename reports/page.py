@@ -81,12 +81,14 @@ def render(
     smallest: JudgedRun | None = None,
     run_id: str = "",
     checkers: Sequence[Checker] = (),
+    adapted: History | None = None,
 ) -> str:
     """The whole report as HTML. Nothing in it depends on when or where it was made.
 
     If the run was shrunk, the sentence and the picture at the top are those of the `smallest` run. With a `run_id`,
     the page has the command that shrinks the run. A browser puts the folder of the page in the place of the id.
-    With the `checkers` that gave the verdicts, it shows how far the operations can be ordered.
+    With the `checkers` that gave the verdicts, it shows how far the operations can be ordered. `adapted` is the
+    history as they were given it, if that differs.
     """
     run = JudgedRun(record, history, verdicts, servers)
     evidence = [each for verdict in verdicts for each in verdict.evidence]
@@ -102,7 +104,7 @@ def render(
         "report.html",
         served=False,
         **_top(smallest or run),
-        linearization=linearization_of(smallest or run, checkers),
+        linearization=linearization_of(smallest or run, checkers, adapted),
         reduction="" if smallest is None else reduction(smallest.size, run.size),
         record=record if smallest is None else record.before_shrinking(),
         run_id=run_id,
@@ -138,6 +140,7 @@ def render_check(
     began: int | None = None,
     run: RunRecord | None = None,
     checkers: Sequence[Checker] = (),
+    adapted: History | None = None,
 ) -> str:
     """A report of a history from elsewhere; `label` names it in the report, `facts` are more to say of it, by name.
 
@@ -165,7 +168,7 @@ def render_check(
         beyond=tuple(beyond),
         warnings=tuple(renamed(each, names) for each in warnings),
     )
-    return render(record, history, verdicts, checkers=checkers)
+    return render(record, history, verdicts, checkers=checkers, adapted=adapted)
 
 
 def _top(run: JudgedRun) -> dict[str, object]:

@@ -192,6 +192,7 @@ def write_report(checked: CheckResult, report: str) -> None:
         checked.began,
         checked.record if checked.choice.from_run or checked.choice.guessed else None,
         checked.choice.checkers,
+        checked.choice.history,
     )
     try:
         output_file.write(report, [page.encode("utf-8", "backslashreplace")])

@@ -77,7 +77,7 @@ def test_runs_are_listed_failures_first(capsys: pytest.CaptureFixture[str]) -> N
     main.run(["run", "ping_pong", "--seed", "3", "--faults", "none"])
     capsys.readouterr()
     assert main.run(["list", "runs"]) == 0
-    told = [line.split() for line in capsys.readouterr().out.splitlines() if line.startswith("runs/default/")]
+    told = [entry.split() for entry in capsys.readouterr().out.split("runs/default/")[1:]]
     assert [(words[3], words[6]) for words in told] == [("invalid", "1:"), ("valid", "3:"), ("valid", "2:")]
 
 
