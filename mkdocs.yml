@@ -27,6 +27,7 @@ nav:
       - tutorial/fix.md
       - tutorial/campaign.md
   - How-to guides:
+      - how-to/bundled.md
       - how-to/own-server.md
       - how-to/applications.md
       - how-to/own-service.md
