@@ -11,8 +11,10 @@ from random import Random
 
 import pytest
 from made_up_runs import SITES, STORE, MadeUpRuns
+from stored_plans import stored
+from traced import needs_tracer
 
-from splitbrain import Fault, Request, Test, Trigger, verify
+from splitbrain import Fault, Request, Test, Trigger, run, verify
 from splitbrain.bench.cli.main import run as command
 
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
@@ -187,3 +189,24 @@ def test_a_kept_test_whose_site_is_gone_tries_the_present_ones(flawed, monkeypat
     else:
         verify(kept)
         assert "no server comes to the site 'remove journal' any more" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("name", "finder"), [("stale backup", "linearizable"), ("sequential", "accepted-first")])
+def test_a_run_that_is_interrupted_after_its_violation_has_failed(name, finder):
+    def interrupt(progress):
+        if progress.phase == "done":
+            raise KeyboardInterrupt
+
+    result = run(stored(name), progress=interrupt)
+    assert (result.grade, result.interrupted, result.record.is_complete) == ("invalid", True, False)
+    assert finder in result.found_by
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.parametrize(("family", "is_tolerated"), [("power", True), ("disk.torn", False)])
+def test_beyond_the_tolerance_a_tolerated_fault_excuses_no_crash(family, is_tolerated):
+    faults, options = [Fault(family=family, at="200ms", lasts="100ms", delay="1ms")], {"flaw": "never-restarts"}
+    result = run(STORE, world="simulated", faults=faults, options=options, time="1s", beyond_tolerance=True)
+    assert (result.grade == "crashed") == is_tolerated
+    assert any(text.startswith("excused: ") for text in result.record.warnings) != is_tolerated

@@ -22,12 +22,14 @@ CORRECTED = {
 NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
 """Files that a release refused, with the exit code that the release gave them once their fields were named."""
 READS_LATEST = re.compile(" latest|replay --")
+IN_ONE_FOLDER = ["0.6"]
+"""The releases whose command lines build on each other."""
 RELEASES = sorted(path.parent for path in Path(__file__).parent.glob("*/commands.txt"))
 
 
 def commands() -> Iterator[object]:
     """Each command line of each release, with its exit code. One that reads `latest` follows the line before it."""
-    for release in RELEASES:
+    for release in (each for each in RELEASES if each.name not in IN_ONE_FOLDER):
         before = ""
         for line in (release / "commands.txt").read_text().splitlines():
             code, _, command = line.partition(" ")
@@ -56,6 +58,20 @@ def test_a_program_prints_what_it_printed(release: Path, tmp_path: Path) -> None
 @pytest.mark.slow
 @pytest.mark.parametrize(("release", "command", "code"), list(commands()))
 def test_a_command_line_ends_as_it_ended(release: Path, command: str, code: int, tmp_path: Path) -> None:
+    require_code(release, command, code, tmp_path)
+
+
+@pytest.mark.slow
+@needs_tracer
+@pytest.mark.parametrize("name", IN_ONE_FOLDER)
+def test_command_lines_in_one_folder_end_as_they_ended(name: str, tmp_path: Path) -> None:
+    release = Path(__file__).parent / name
+    for line in (release / "commands.txt").read_text().splitlines()[1:]:
+        code, _, command = line.partition(" ")
+        require_code(release, command, int(code), tmp_path)
+
+
+def require_code(release: Path, command: str, code: int, tmp_path: Path) -> None:
     done = subprocess.run(
         ["sh", "-c", command],
         cwd=tmp_path,

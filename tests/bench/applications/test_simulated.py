@@ -63,8 +63,23 @@ def test_a_singleton_runs_once_under_faults(project: Path) -> None:
     assert operation.invoked < effect.started < operation.completed
 
 
+def test_a_test_that_fails_without_a_fault_is_a_finding(project: Path) -> None:
+    result = simulated(project, IDLE | {"tests/parallel_driver_p": "[ $((ID % 10)) != 3 ]"}, rate=5)
+    assert (result.grade, result.found_by) == ("invalid", ("parallel_driver_p",))
+
+
+@pytest.mark.parametrize(("fails_at", "grade"), [(0, "valid"), (1, "valid"), (2, "invalid")])
+def test_after_a_fault_a_test_may_fail_only_until_it_has_recovered(project: Path, fails_at: int, grade: str) -> None:
+    """The calls are one under the fault, one to show the recovery, and one more."""
+    files = IDLE | {"tests/parallel_driver_p": ":"}
+    options = {"schedule": [Fault(family="kill", on="app1", at="100ms", lasts="2s")], "clients": 1, "rate": 5}
+    failing = simulated(project, files, **options).history.operations[fails_at - 3].input
+    assert simulated(project, files | {"tests/parallel_driver_p": f"[ $ID != {failing} ]"}, **options).grade == grade
+
+
 def test_a_test_that_never_succeeded_is_no_pass(project: Path) -> None:
-    result = simulated(project, IDLE | {"tests/singleton_driver_all": "echo no luck; exit 3", "tests/anytime_a": ":"})
+    tests = {"tests/singleton_driver_all": "sleep 1; echo no luck; exit 3", "tests/anytime_a": ":"}
+    result = simulated(project, IDLE | tests, schedule=[Fault(family="kill", on="app1", at="500ms", lasts="1s")])
     assert result.grade == "unknown"
     assert "singleton_driver_all never succeeded: exit code 3: no luck" in result.record.sentence
 

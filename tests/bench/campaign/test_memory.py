@@ -29,7 +29,11 @@ CAUSES = {
     "y": "linearizable: lost write, of get",
     "v": "one-vote: … has voted twice",
     "V": "one-vote: … gave a second vote",
+    "k": "one-leader: … and … lead",
+    "K": "one-leader: there are two leaders",
 }
+KEYS = {"k": "one-leader", "K": "one-leader"}
+"""The other causes have no key, as in the campaigns of earlier releases."""
 GRADES = {".": "valid", "?": "inert", "!": "not started"}
 Script = Callable[[Test], str]
 
@@ -66,7 +70,7 @@ class Scripted:
             Path(job.directory).mkdir(exist_ok=True)
             Path(job.directory, "test.json").write_text("{}")
         if letter in CAUSES:
-            row = replace(row, found_by=(cause.partition(":")[0],))
+            row = replace(row, found_by=(cause.partition(":")[0],), key=KEYS.get(letter, ""))
         if sites:
             blamed = tuple(sites) * (letter in CAUSES)
             plan = job.test.plan and replace(job.test.plan, aim=replace(job.test.plan.aim, only=blamed, blamed=blamed))
@@ -84,7 +88,7 @@ class Nights:
         """The exit code, and the number of causes with each status. Each night has new seeds."""
         self.begun: list[Job] = []
         executor = Scripted(script if callable(script) else lambda _: script, self.begun)
-        self._monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_: executor)
+        self._monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_, **__: executor)
         own = f"--name n --json --no-shrink --keep 1 --seed {self._seed} --seeds {seeds}"
         code = main.run(["campaign", *own.split(), *options.split()])
         self._seed += seeds
@@ -157,7 +161,12 @@ def test_a_cause_is_the_same_in_other_words(night: Nights, before: str, now: str
     assert night(".", 40) == GONE
 
 
-def test_another_sentence_in_another_run_is_another_cause(night: Nights) -> None:
+def test_a_cause_is_remembered_by_its_key_whatever_its_sentence(night: Nights) -> None:
+    night(only(0, "k"), 10)
+    assert night(only(10, "K"), 1) == STILL
+
+
+def test_without_a_key_another_sentence_in_another_run_is_another_cause(night: Nights) -> None:
     night(only(0, "v"), 10)
     assert night(only(10, "V"), 1) == (1, {"new": 1, "not seen": 1})
 

@@ -8,6 +8,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
+from stored_plans import stored
 
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import work_off
@@ -111,3 +112,15 @@ def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
     assert {said for _, grade, said in rows if grade == "died"} == {
         "the process ended with code 7: panic: out of ideas"
     }
+
+
+@pytest.mark.slow
+def test_a_failure_stays_if_its_worker_dies_while_it_explains(monkeypatch, tmp_path) -> None:
+    fatal = "import os, splitbrain.reports.page as page\npage.render = lambda *_, **__: os._exit(7)\n"
+    (tmp_path / "sitecustomize.py").write_text(fatal)
+    monkeypatch.syspath_prepend(tmp_path)
+    job, early, rows = Job(test=stored("stale backup"), directory=str(tmp_path / "run")), [], []
+    with Pool(1, early=early.append) as pool:
+        work_off([job], pool, rows.append, lambda: True)
+    assert [row.grade for row in (early[0], *rows)] == ["invalid"] * 2
+    assert "the verdict holds, but the process ended with code 7" in rows[0].warnings[0]

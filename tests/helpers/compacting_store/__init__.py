@@ -14,6 +14,7 @@ FLAWS = (
     "hasty-recovery",
     "never-syncs",
     "expires",
+    "never-restarts",
     "refuses-strings",
 )
 

@@ -52,6 +52,8 @@ def recover():
     compact()
 
 
+if flaw == "never-restarts" and os.path.exists("born"):
+    sys.exit("the directory is locked")
 recover()
 if not os.path.exists("born"):
     save("born", str(time.time()))

@@ -1,0 +1,71 @@
+"""A kept test fails after harmless changes of its server, and passes after the fix."""
+
+import subprocess
+import sys
+
+import pytest
+from traced import needs_tracer
+
+from splitbrain import Fault, Request, Test
+from splitbrain.bench.suites.variants import variants
+
+SAVE, SYNC = 'fopen("data", "w");', 'fclose(file)) err(1, "write");'
+HARMLESS = {
+    "another name": [('"data"', '"store"')],
+    "a folder": [('"data"', '"db/data"'), ("    load();", '    if (system("mkdir -p db")) return 1;\n    load();')],
+    "a slower start": [("    load();", "    usleep(700000);\n    load();")],
+    "a slower write": [("            save();", "            usleep(40000);\n            save();")],
+    "a log": [(SAVE, f'{SAVE} FILE *log = fopen("audit", "a"); fputs("saving", log); fclose(log);')],
+}
+FIX = [(SAVE, 'fopen("new", "w");'), (SYNC, f'{SYNC} rename("new", "data"); int d = open(".", 0); fsync(d); close(d);')]
+
+
+@pytest.fixture(scope="module")
+def after(tmp_path_factory):
+    """Gives the output of the tutorial's kept tests after changes to its server."""
+    folder = tmp_path_factory.mktemp("kept")
+
+    def python(words):
+        return subprocess.run([sys.executable, "-m", *words.split()], cwd=folder, capture_output=True, text=True).stdout
+
+    def build(changes):
+        text = (folder / "kvd.c").read_text()
+        for old, new in changes:
+            assert old in text
+            text = text.replace(old, new)
+        subprocess.run(["cc", "-pthread", "-o", "kvd", "-x", "c", "-"], cwd=folder, input=text, text=True, check=True)
+
+    python("splitbrain new kv --kind c")
+    folder /= "kv"
+    build([])
+    python("splitbrain run kv.py --seed 1 --until-failure")
+    python("splitbrain shrink --emit-test test_kept.py")
+    return lambda changes: build(changes) or python("pytest -q test_kept.py")
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize("change", HARMLESS)
+def test_both_tests_fail_after_a_harmless_change(change, after):
+    assert "2 failed" in after(HARMLESS[change])
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.long
+def test_both_tests_pass_after_the_fix_and_say_that_their_site_is_gone(after):
+    printed = after(FIX)
+    assert ("2 passed" in printed, printed.count("no server comes to the site")) == (True, 2)
+
+
+def test_each_server_takes_the_leaders_place_together_with_its_client():
+    cut = Fault(family="partition", shape="isolate", on="n2", at="1s", lasts="1s")
+    requests = [Request("write", "x", 1, thread=4, at="1.5s"), Request("read", "x", thread=0, at="3s")]
+    kept = Test("compacting_store:system", world="simulated", servers=3, schedule=[cut], requests=requests)
+    others = list(variants(kept))
+    assert {each.schedule[0].on for each in others if each.seed == kept.seed} == {"n1", "n2", "n3"}
+    for each in others:
+        (fault,), (write, read) = each.schedule, each.requests
+        assert f"n{write.thread % 3 + 1}" == fault.on != f"n{read.thread % 3 + 1}"
+        assert fault.at < write.at < fault.at + fault.lasts < read.at
