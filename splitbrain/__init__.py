@@ -70,6 +70,7 @@ if TYPE_CHECKING:
     from .nemesis.plan import Aim as Aim
     from .nemesis.plan import Outline as Outline
     from .nemesis.plan import Plan as Plan
+    from .nemesis.scene import Scene as Scene
     from .reports.record import RunRecord as RunRecord
     from .support.units import SECOND as SECOND
     from .systems.database import Check as Check
@@ -119,6 +120,7 @@ _MODULES = {
     "histories.store": ("load", "save"),
     "nemesis.fault": ("Effect", "Fault", "Trigger", "Unit"),
     "nemesis.plan": ("Aim", "Outline", "Plan"),
+    "nemesis.scene": ("Scene",),
     "reports.record": ("RunRecord",),
     "support.units": ("SECOND",),
     "systems.database": ("Check", "Connection", "Database", "Group", "Program", "Refused", "Site", "Unknown"),
@@ -140,6 +142,7 @@ _LATER = {
     "Outline",
     "PerKey",
     "Plan",
+    "Scene",
     "Repeat",
     "campaign_results",
     "dependency_graph",

@@ -28,6 +28,8 @@ def chosen(position: int, given: object) -> Request:
         request = replace(request, key=to_key(request.key), input=to_value(request.input))
         if request.at is not None and type(request.at) is not int:
             request = replace(request, at=length_of("at", request.at))
+        if request.timeout is not None:
+            request = replace(request, timeout=length_of("timeout", request.timeout))
     except (HistoryError, UsageError) as problem:
         raise UsageError(f"request {position}: {problem}") from None
     if not isinstance(request.f, str) or not request.f:

@@ -29,6 +29,7 @@ class Request:
         at: Only for the `requests` of a `Test`: when to invoke it, counted from the start, as in `"3s"`. None means
             after all faults have ended. The test converts it to nanoseconds.
         new_client: Whether a new client, with a new session, replaces the thread's client before this request.
+        timeout: How long the client waits for the answer during the faults, in place of the test's `timeout`.
     """
 
     f: str
@@ -37,6 +38,7 @@ class Request:
     thread: int | None = None
     at: int | None = None
     new_client: bool = False
+    timeout: int | None = None
 
     if TYPE_CHECKING:
 
@@ -48,6 +50,7 @@ class Request:
             thread: int | None = None,
             at: Duration | None = None,
             new_client: bool = False,
+            timeout: Duration | None = None,
         ) -> None: ...
 
 
@@ -292,7 +295,7 @@ class PerKey:
             key = candidates.pop(log_uniform(self._random, len(candidates)))
             step = self._generators[key].next(context)
             if isinstance(step, Request):
-                return Request(step.f, key, step.input, step.thread, step.at, step.new_client)
+                return Request(step.f, key, step.input, step.thread, step.at, step.new_client, step.timeout)
             if isinstance(step, Wait):
                 waits.append(step)
             else:

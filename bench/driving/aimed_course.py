@@ -8,92 +8,45 @@ that does not happen, the fault phase ends, so that no further fault repairs the
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from itertools import count
-from typing import Any, Final
+from typing import Final
 
-from splitbrain.nemesis.aiming.aimer import AT_ONCE, DOWN, Aimer
+from splitbrain.nemesis.aiming.aimer import Aimer
+from splitbrain.nemesis.aiming.tuning import AT_ONCE, BURST, DOWN, FEW, IDLE, PATIENCE, REJOIN, ROUNDS, STALL
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
-from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.fault import Unit
 from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.support.units import SECOND
 from splitbrain.systems.system import FaultModel
 
-from ..definition.generators import DONE, Context, Step, Update
 from ..definition.test import Test
-from ..worlds.actions import Action, Inject, Undo
+from ..worlds.actions import Action, Undo
 from .aimed_requests import AimedRequests
 from .backoff import Backoff
 from .course import Until
-from .plan_clock import NEVER
-
-ROUNDS: Final = 3
-"""How often a run repeats its moves at most."""
-FEW: Final = 4
-"""After a round with fewer aimed faults, the run also tries the sites of the next level (nemesis/aiming/aimer.py)."""
-PATIENCE: Final = 20 * SECOND
-"""The least time that the system gets to elect a leader, or to serve again."""
-STALL: Final = 5 * SECOND
-"""Clients that are not served for so long after the last fault wait in vain."""
-REJOIN: Final = 3 * SECOND
-"""The time within which a restarted server takes up the operation in which it was stopped, if it does so at all."""
-HOUR: Final = 3600 * SECOND
-IDLE: Final = 30 * HOUR
-"""More than a day, so that daily timers run out too."""
-BURST: Final = 100
-"""The number of successful operations in a burst."""
-
-Steps = Iterator[Until]
+from .stepped_course import UNTIL_UNDONE, SteppedCourse, Steps
 
 
-class AimedCourse:
-    """A `Course`, and also the generator of the fault phase. Its faults are numbered from `first`."""
-
-    warnings: Final = ()
+class AimedCourse(SteppedCourse):
+    """The world tells `aimer` of the points."""
 
     def __init__(self, test: Test, aim: Aim, model: FaultModel, requests: AimedRequests, first: int) -> None:
-        self._units = count(first)
-        self.aimer = Aimer(aim, model, self._units, test.seed)
-        self._aim = aim
         self._failover = model.failover or PATIENCE
+        super().__init__(test, Backoff(requests), first, max(PATIENCE, model.liveness or 0, 2 * self._failover))
+        self.aimer = Aimer(aim, model, self._units, test.seed)
+        self._aim, self._requests = aim, requests
         self._has_failovers = model.failover != 0
-        self._patience = max(PATIENCE, model.liveness or 0, 2 * self._failover)
-        self._length = NEVER if test.open_ended else test.time
-        self._requests, self._generator = requests, Backoff(requests)
-        self._now = self._end = self._disturbed = 0
-        """`_disturbed` is when a fault last began or ended."""
+        self._disturbed = 0
+        """When a fault last began or ended."""
         self._may_idle = True
-        self._outbox: list[Action] = []
-        self._steps = self._course()
-        self._until: Until | None = Until(0)
-        """What the course waits for. None once it is over."""
-
-    # The faults
 
     def begin(self, now: int) -> None:
-        self._now, self._disturbed, self._end = now, now, now + self._length
-
-    def end(self) -> None:
-        self._until = None
-
-    def is_due(self, fault: Fault, now: int) -> None:
-        raise AssertionError("the plan of an aimed run has no outages")
+        super().begin(now)
+        self._disturbed = now
 
     def actions(self, now: int) -> list[Action]:
-        self._now = now
         waited = now - max(self._requests.served_since, self._disturbed)
         self.aimer.is_stalled = waited > STALL and bool(self.aimer.faults)
-        if now >= self._end:
-            self.end()
-        while self._until is not None and not self._outbox and (now >= self._until.time or self._until.condition()):
-            self._until = next(self._steps, None)
-        actions, self._outbox = self._outbox, []
-        return actions
-
-    def wake(self, now: int, latest: int) -> int:
-        return latest if self._until is None else min(latest, self._until.time, self._end)
-
-    def deadline(self, now: int) -> int:
-        return now if self._until is None else now + self._patience
+        return super().actions(now)
 
     def began(self, unit: Unit, now: int) -> bool:
         self._disturbed = now
@@ -101,25 +54,13 @@ class AimedCourse:
             self._requests.read_all()
         return False
 
-    def failed_over(self, unit: int, now: int) -> None:
-        """The moves look at the roles themselves."""
-
     def ended(self, unit: int, now: int) -> None:
         self._disturbed = now
 
     def crashed(self, excuse: str) -> None:
         """A server that ends after skipped time has a deadline of its own, and would end each time."""
         self._may_idle &= excuse != "idle"
-        if not excuse:
-            self.end()
-
-    # The requests
-
-    def next(self, context: Context) -> Step:
-        return DONE if self._until is None else self._generator.next(context)
-
-    def update(self, update: Update) -> None:
-        self._generator.update(update)
+        super().crashed(excuse)
 
     # The course
 
@@ -161,7 +102,7 @@ class AimedCourse:
         if len(self._names) < 2 or not self._has_failovers:
             return
         old = self._leader() or self._names[0]
-        cut = self._inject(family="partition", shape="isolate", on=old, lasts=HOUR)
+        cut = self._inject(family="partition", shape="isolate", on=old, lasts=UNTIL_UNDONE)
         yield Until(self._now + self._failover, lambda: self._leader(but=old))
         yield from self._serve(4)
         self._outbox.append(Undo(cut))
@@ -203,7 +144,7 @@ class AimedCourse:
         if len(self._names) < 3:
             return
         follower = [name for name in self._names if name != self._leader()][-1]
-        away = self._inject(family="kill", on=follower, lasts=HOUR)
+        away = self._inject(family="kill", on=follower, lasts=UNTIL_UNDONE)
         yield from self._burst()
         if "idle" in self._aim.moves:
             yield from self._idle()
@@ -223,9 +164,9 @@ class AimedCourse:
             return
         others = [name for name in self._names if name != survivor]
         behind, partners = others[: len(others) // 2], others[-(len(others) // 2) :]
-        first = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=HOUR)
+        first = self._inject(family="partition", shape="isolate", on=",".join(behind), lasts=UNTIL_UNDONE)
         yield from self._serve(BURST // 5)
-        second = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=HOUR)
+        second = self._inject(family="partition", shape="isolate", on=",".join(partners), lasts=UNTIL_UNDONE)
         self._outbox.append(Undo(first))
         for _ in range(2):  # The first restart may only repair or remove files, and the second finds what is left.
             self._inject(family="kill", on=survivor, lasts=DOWN)
@@ -238,15 +179,6 @@ class AimedCourse:
     @property
     def _names(self) -> list[str]:
         return list(self.aimer.servers)
-
-    def _inject(self, **fields: Any) -> int:
-        """Begin a fault, and return its number."""
-        fault = Fault(unit=next(self._units), at=self._now, **fields)
-        self._outbox.append(Inject(fault))
-        return fault.unit
-
-    def _sleep(self, time: int) -> Steps:
-        yield Until(self._now + time)
 
     def _serve(self, operations: int) -> Steps:
         """Wait until so many further operations have succeeded, or in vain."""

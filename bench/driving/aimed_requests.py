@@ -2,15 +2,10 @@
 
 from collections.abc import Sequence
 from random import Random
-from typing import Final
 
-from splitbrain.support.units import SECOND
+from splitbrain.nemesis.aiming.tuning import FAST
 
 from ..definition.generators import Context, Generator, Request, Stagger, Step, Update, Wait
-
-SLOW: Final = SECOND // 8
-FAST: Final = SECOND // 100
-"""The mean time between two requests, and the same in a burst. Operations cost CPU time, and virtual time does not."""
 
 
 class AimedRequests:

@@ -37,6 +37,8 @@ class Summary:
     warnings: tuple[str, ...] = ()
     first_final: int | None = None
     """The number of the first operation of the final requests, if the run came to them."""
+    timeouts: Mapping[int, int] = field(default_factory=dict)
+    """For each operation that was given up after a timeout of its own request, that timeout."""
 
 
 @dataclass(frozen=True)

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.plan import Aim, Outline, Plan
+from splitbrain.nemesis.scene import Scene
 from splitbrain.reports.explain import explain
 from splitbrain.reports.failure import failure_of
 from splitbrain.reports.words import printable
@@ -39,7 +40,7 @@ WHY_ORIGINAL: Final = (
     "search again:"
 )
 
-Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim
+Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim | Scene
 
 
 def emitted(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
@@ -146,7 +147,7 @@ def _wrapped(line: str) -> list[str]:
 
 def _parts(test: Test) -> Iterator[Part]:
     yield from test.requests
-    yield from () if test.plan is None else filter(None, (test.plan, test.plan.outline, test.plan.aim))
+    yield from () if test.plan is None else filter(None, (test.plan, test.plan.outline, test.plan.aim, *test.plan.walk))
     for fault in (*test.schedule, *(() if test.plan is None else test.plan.faults)):
         yield fault
         yield from (moment for moment in (fault.at, fault.until) if isinstance(moment, Trigger))
@@ -213,7 +214,7 @@ def _named(name: str, value: object) -> Code:
 def _value(name: str, value: Any, before: str = "") -> Code:
     if isinstance(value, Trigger | Plan | Outline | Aim):
         return _call(value, before)
-    if isinstance(value, tuple) and value and isinstance(value[0], Fault):
+    if isinstance(value, tuple) and value and isinstance(value[0], Fault | Scene):
         return Bracketed(f"{before}[", tuple(map(_call, value)), "]")
     if name in TIMES and isinstance(value, int) and value:
         return before + (_time(value) if value >= SHORTEST else f"{value:_}")

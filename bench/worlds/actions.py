@@ -10,6 +10,7 @@ from msgspec import Struct
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.nemesis.aiming.aimer import Aimer
+from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.fault import Fault, Unit
 
 
@@ -47,6 +48,12 @@ class Follow(Struct, frozen=True):
     aimer: Aimer | None
 
 
+class Listen(Struct, frozen=True):
+    """Tell the count of the packets between servers. Each that completes it is answered by `Heard`."""
+
+    count: PacketCount
+
+
 class Undo(Struct, frozen=True):
     """End a unit: reconnect, restart or resume what it hit. Answered by `Undone`."""
 
@@ -57,7 +64,7 @@ class Heal(Struct, frozen=True):
     """End every unit, disarm every trigger, and bring back every server that has not crashed. Answered by `Healed`."""
 
 
-Action: TypeAlias = Invoke | Discard | Arm | Inject | Follow | Undo | Heal
+Action: TypeAlias = Invoke | Discard | Arm | Inject | Follow | Listen | Undo | Heal
 
 
 class Completed(Struct, frozen=True):
@@ -93,6 +100,10 @@ class FaultsOver(Struct, frozen=True):
     """The world will inject no more faults, so the fault phase ends before its time."""
 
 
+class Heard(Struct, frozen=True):
+    """The packet has arrived for which the course waits."""
+
+
 class Healed(Struct, frozen=True):
     pass
 
@@ -123,7 +134,9 @@ class InvariantBroken(Struct, frozen=True):
     node: str
 
 
-Report: TypeAlias = Completed | Injected | Undone | FailedOver | FaultsOver | Healed | Lost | Crashed | InvariantBroken
+Report: TypeAlias = (
+    Completed | Injected | Undone | FailedOver | FaultsOver | Heard | Healed | Lost | Crashed | InvariantBroken
+)
 
 
 class Reports(list[Report]):

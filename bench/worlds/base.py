@@ -5,11 +5,12 @@ from typing import Generic, Protocol, TypeVar
 
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.aiming.aimer import Aimer
+from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection import Injector
 from splitbrain.nemesis.injector import LeverInjector
 
-from .actions import Action, Arm, Discard, Follow, Heal, Inject, Invoke, Undo
+from .actions import Action, Arm, Discard, Follow, Heal, Inject, Invoke, Listen, Undo
 from .assertions.collector import Collector
 
 AnyInjector = TypeVar("AnyInjector", bound=Injector)
@@ -57,6 +58,8 @@ class BaseWorld(Generic[AnyInjector]):
                 self._injector.arm(fault)
             case Follow(aimer):
                 self._follow_points(aimer)
+            case Listen(count):
+                self._listen(count)
             case Undo(unit):
                 self._injector.undo(unit)
             case Heal():
@@ -71,6 +74,9 @@ class BaseWorld(Generic[AnyInjector]):
         """Only worlds with traced servers are asked for this."""
         assert isinstance(self._injector, LeverInjector)
         self._injector.follow(aimer)
+
+    def _listen(self, count: PacketCount) -> None:
+        raise NotImplementedError("only worlds with traced servers are asked for this")
 
     def _heal(self) -> None:
         """End all faults. The world reports `Healed` once the servers that come back are ready."""

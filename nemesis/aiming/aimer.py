@@ -3,9 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from statistics import median_low
-from typing import Final
 
-from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
@@ -15,13 +13,7 @@ from ..levers import Seen
 from ..plan import Aim
 from ..selection import limit
 from .site_kinds import family_at, rank, repeated_step
-
-DOWN: Final = 100 * MILLISECOND
-"""How long a server stays down. It usually repeats its operation after the restart, and gets one step further."""
-TO_BEGIN: Final = 10 * MILLISECOND
-"""The time within which a chosen fault begins. No other is chosen meanwhile."""
-AT_ONCE: Final = 1000
-"""The delay of a power failure: the sync that it interrupts must not end."""
+from .tuning import AT_ONCE, DOWN, FURTHER_TRY, TO_BEGIN
 
 
 class Aimer:
@@ -100,7 +92,7 @@ class Aimer:
         tries = self._tried[site]
         if site in self._aim.spared or tries + max(rank(site), self.servers[server].tries) >= self.level:
             return False
-        return not tries or self._random.random() < 1 / 2  # A further try should hit another server or phase.
+        return not tries or self._random.random() < FURTHER_TRY
 
     def _fault(self, family: Family, server: str, site: str) -> Fault:
         at = _trigger(server, site, self._visits[server, site])

@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.nemesis.levers import Simulator
 from splitbrain.systems.database import Site, programs_of
@@ -104,6 +105,10 @@ class Backend(ABC):
 
     def begin(self, injector: LeverInjector) -> None:  # noqa: B027
         """The servers are set up. From now on tell the injector of the moments in them that the back end can see."""
+
+    def listen(self, count: PacketCount, complete: Callable[[], None]) -> None:
+        """Tell the count of the packets between servers. Call `complete` when it is, and wake the main loop."""
+        raise NotImplementedError("packets are counted only in virtual time")
 
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
         """See the lever `Writes`. Only a back end that fires the moment `writes` is asked."""

@@ -10,10 +10,11 @@ import msgspec
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.nemesis.levers import Time
 
-from ..actions import Crashed, Reports
+from ..actions import Crashed, Heard, Reports
 from ..crash import cause_of, ending
 from ..nodes.links import Link, Parcel, log_uniform, pick
 from .clients import Answers, Client, clients_of
@@ -38,6 +39,7 @@ class Router:
     """
 
     injector: LeverInjector
+    packet_count: PacketCount | None = None
     flood: FloodLimit | None = None
     """In real time the processor is the limit."""
 
@@ -152,6 +154,8 @@ class Router:
             if self.injector.armed and node.up and not node.blocked:
                 self.injector.fire("deliver", type_of(body), node)
             self._note("deliver" if node.up else "drop", link, body, parcel[3])
+            if self.packet_count and link.src != dst and self.packet_count.hear(link.src, dst, parcel[3]):
+                self._reports.append(Heard())
             if node.up and link.src in self.clients:
                 self.silence.asked(dst, body.get("msg_id"), self.now)
             if node.greeted or link.src in self._services:  # whom a node may ask before it answers `init`

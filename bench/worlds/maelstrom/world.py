@@ -7,6 +7,7 @@ from types import TracebackType
 from typing import Self
 
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.nemesis.levers import Levers, Time
 from splitbrain.reports.record import Finding
@@ -135,6 +136,9 @@ class MaelstromWorld(BaseWorld[LeverInjector], ABC):
     @property
     def now(self) -> int:
         return self._router.now
+
+    def _listen(self, count: PacketCount) -> None:
+        count.servers, self._router.packet_count = self._nodes, count
 
     def _heal(self) -> None:
         self._look_for_silence()

@@ -1,0 +1,110 @@
+"""Draws the scenes of a walk."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from itertools import islice
+from random import Random
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis.draws import weighted
+from splitbrain.nemesis.plan import Outline, Plan
+from splitbrain.nemesis.scene import Scene, Way
+from splitbrain.nemesis.selection import allowed, is_swarm, parse
+from splitbrain.systems.random_streams import stream
+
+from ..definition.test import Test
+from ..driving.preparation import deploy, resolve
+
+
+def can_walk(test: Test) -> bool:
+    """Whether the servers are one group that may be cut, and whose majority should go on. Each needs a client."""
+    system, _ = resolve(test)
+    groups, model = deploy(system, test).groups, system.fault_model
+    is_cluster = 3 <= len(groups) <= test.clients and len({*groups.values()}) == 1
+    return is_cluster and model.failover != 0 and not model.application and "partition" in _families(test)
+
+
+def walking(test: Test, scenes: int) -> Test:
+    """The test with the plan of a walk of so many scenes."""
+    drawn = _scenes(_families(test), test.servers, stream(test.seed, "nemesis", "walk"))
+    return replace(test, plan=Plan((), Outline(test.time), walk=tuple(islice(drawn, scenes))))
+
+
+def _families(test: Test) -> set[str]:
+    system, _ = resolve(test)
+    model = system.fault_model.among(deploy(system, test).groups)
+    names = {*parse(test.faults, model), *(("kill", "pause", "power") if is_swarm(test.faults) else ())}
+    if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
+        names.discard("power")
+    return names.intersection(allowed(model))
+
+
+@dataclass(frozen=True)
+class _Style:
+    """The chances of some scenes in a row (tuning.py)."""
+
+    cuts_short: float
+    restarts: float
+    ways: dict[Way, int]
+    writes: int
+    floods: float
+    stranded: int
+    keeps_key: bool
+
+
+def _scenes(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
+    scene = None
+    while True:
+        style = _Style(
+            cuts_short=random.choice(tuning.CUTS_SHORT),
+            restarts=random.choice(tuning.RESTARTS),
+            ways={way: weight for way, weight in random.choice(tuning.WAYS).items() if way in families},
+            writes=random.choice(tuning.WRITES),
+            floods=random.choice(tuning.FLOODS),
+            stranded=random.choice(tuning.STRANDED),
+            keeps_key=random.random() < tuning.KEEPS_KEY,
+        )
+        for _ in range(tuning.STYLE):
+            scene = _scene(style, scene, servers // 2, random)
+            chance = style.restarts * (tuning.AFTER_WHOLE if scene.writes else 1)
+            if scene.by == "partition" and random.random() < chance:
+                scene = _with_restart(scene, families, random)
+            yield scene
+
+
+def _scene(style: _Style, before: Scene | None, followers: int, random: Random) -> Scene:
+    """`followers` is the number of followers in a smallest majority."""
+    if random.random() < _chance_to_cut_short(style, before):
+        writes, packets = 0, round(random.triangular(1, tuning.ELECTION_PACKETS * followers))
+    else:
+        writes = tuning.FLOOD if random.random() < style.floods else random.randint(1, style.writes)
+        packets = random.randint(1, tuning.WRITE_PACKETS * followers)
+    way = weighted(style.ways, random)
+    return Scene(
+        writes=writes,
+        packets=packets,
+        leaves="leader" if random.random() < tuning.LEADER_LEAVES ** (followers**2) else "follower",
+        by=way,
+        stranded=random.randint(1, style.stranded) if style.stranded and way == "partition" else 0,
+        returns=random.choice(("first", "last")) if followers > 1 else "first",
+        keeps_key=style.keeps_key,
+    )
+
+
+def _chance_to_cut_short(style: _Style, before: Scene | None) -> float:
+    if before is None:
+        return 0
+    if before.restarts != "nobody":
+        return style.cuts_short * tuning.AFTER_RESTART
+    return style.cuts_short * (1 if before.leaves == "leader" else tuning.WITH_LEADER)
+
+
+def _with_restart(scene: Scene, families: Collection[str], random: Random) -> Scene:
+    """Most fault models let all servers stop only in a power failure."""
+    restarts = weighted(tuning.RESTARTED, random)
+    wants_power = restarts == "all" or "kill" not in families or random.random() < tuning.POWER_FAILURES
+    if wants_power and "power" in families:
+        return replace(scene, restarts=restarts, loses_power=True)
+    return replace(scene, restarts=restarts) if "kill" in families else scene

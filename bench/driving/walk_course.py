@@ -1,0 +1,247 @@
+"""The course of a walk: the majority changes again and again, often in the middle of an election or a catch-up.
+
+    absent           n1 ───────── n3 ── n2 ──────────── n1 ── n2 ────────
+    scene    whole   whole        cut   whole           cut   whole
+
+In a *whole* scene clients are served, read what was written before, and write. A scene that is *cut short* does not
+wait for that. Both end at a packet between servers: its sender or its receiver leaves, the other one may restart, and
+an absent server returns. So each majority depends on a server with an old or unfinished past.
+
+No scene waits longer than it must, and none knows the protocol or the content of a packet.
+"""
+
+from collections.abc import Callable, Generator, Sequence
+from itertools import cycle, islice
+
+from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis.aiming.packet_count import PacketCount
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.scene import Scene
+from splitbrain.systems.system import FaultModel
+
+from ..definition.test import Test
+from ..worlds.actions import Undo
+from .course import Until
+from .stepped_course import UNTIL_UNDONE, SteppedCourse, Steps
+from .walk_requests import Errand, WalkRequests
+
+Attempt = Generator[Until, None, bool]
+"""Steps that end with whether clients were served."""
+
+
+class WalkCourse(SteppedCourse):
+    """The world tells `count` of the packets."""
+
+    def __init__(
+        self, test: Test, scenes: Sequence[Scene], model: FaultModel, requests: WalkRequests, first: int
+    ) -> None:
+        super().__init__(test, requests, first, 2 * model.failover if model.failover else tuning.PATIENCE)
+        self.count = PacketCount()
+        self._scenes, self._requests, self._timeout = scenes, requests, test.timeout
+        self._absent: dict[str, int] = {}
+        """The servers that are away, in the order in which they left, each with its fault."""
+        self._leader = ""
+        """The server that leads, or that has begun the election."""
+        self._changed_at = self._longest_wait = 0
+
+    def began(self, unit: Unit, now: int) -> bool:
+        if unit.fault.family in KILLS:
+            owed = self._requests.owed
+            owed.owe(unit.nodes, owed.written[-tuning.KEYS_AFTER_RESTART :], now)
+        return False
+
+    def ended(self, unit: int, now: int) -> None:
+        """The walk sees by the answers to clients when a server is back."""
+
+    def _course(self) -> Steps:
+        """A system that does not serve gets all its servers back. If that does not help, liveness is judged."""
+        yield from self._sleep(tuning.AT_ONCE)
+        stalls = 0
+        for scene in self._scenes:
+            if scene.writes and not (yield from self._serve(scene)):
+                stalls += 1
+                yield from self._bring_all_back()
+                if not (yield from self._serve(scene)) or stalls == tuning.MOST_STALLS:
+                    return
+            yield from (self._count_in_writes if scene.writes else self._count_in_election)(scene.packets)
+            self._change(scene)
+            yield from self._sleep(tuning.AT_ONCE)
+        yield from self._serve(Scene(writes=1))
+        yield from self._bring_all_back()
+        yield from self._read_everywhere()
+
+    # The requests
+
+    def _serve(self, scene: Scene) -> Attempt:
+        """Wait for a leader, read what the last faults may have harmed, and write."""
+        requests = self._requests
+        if not (yield from self._until_served(requests.read, self._asked)):
+            return False
+        yield from self._read_owed()
+        if not scene.keeps_key:
+            requests.change_key()
+        if not (yield from self._until_served(requests.write, self._asked)):
+            return False
+        self._longest_wait = max(self._longest_wait, self._now - self._changed_at)
+        if not scene.keeps_key:  # A leader's first entry takes the place of stranded ones, so it must stay visible.
+            requests.change_key()
+        writers = islice(cycle(self._serving), scene.writes - 1)
+        yield from self._finish([requests.write(server, self._short) for server in writers])
+        for server in self._absent:  # It may still believe that it leads. Its read stays open when it returns.
+            requests.read(server, None)
+        yield from self._sleep(requests.latency + tuning.LEAST_TIMEOUT)
+        return True
+
+    def _until_served(self, ask: Callable[[str, int | None], Errand], servers: Sequence[str]) -> Attempt:
+        """Ask one server after the other. Requests cost CPU time, so they get rarer during a long election."""
+        began, errands = self._now, list[Errand]()
+
+        def is_served() -> bool:
+            return any(each.has_succeeded for each in errands)
+
+        for server in cycle(sorted(servers, key=lambda each: each not in self._serving)):
+            if is_served() or self._now >= began + self._patience:
+                break
+            gap = max(tuning.PROBE_GAP, int(tuning.PROBE_GROWTH * (self._now - began)))
+            if all(each.is_over for each in errands if each.server == server):
+                errands.append(ask(server, min(self._timeout, self._short + 2 * gap)))
+            yield Until(self._now + gap, is_served)
+        self._requests.forget()
+        return is_served()
+
+    def _read_owed(self) -> Steps:
+        """The second round has the keys in which servers have differed, and those of clients that had to reconnect."""
+        for _ in range(2):
+            reads = (self._requests.read_owed(server, self._short) for server in self._asked)
+            yield from self._finish([errand for errands in reads for errand in errands])
+
+    def _read_everywhere(self) -> Steps:
+        """A server that answers only while it leads is not waited for longer than an election takes."""
+        self._patience = self._election
+        for server in self._asked:
+            yield from self._until_served(self._requests.read, [server])
+        yield from self._read_owed()
+
+    def _finish(self, errands: Sequence[Errand]) -> Steps:
+        """Wait for the answers. A server that fails at one errand is spared the others."""
+        end = self._now + self._election
+        while errands and self._now < end:
+            yield Until(end, lambda: any(each.is_over for each in errands))  # noqa: B023
+            for failed in (each for each in errands if each.is_over and not each.has_succeeded):
+                self._requests.forget(failed.server)
+            errands = [each for each in errands if not each.is_over]
+
+    # The faults
+
+    def _count_in_writes(self, packets: int) -> Steps:
+        """A whole scene ends in the middle of two further operations."""
+        yield from self._find_leader()
+        if serving := sorted(self._serving, key=lambda name: name == self._leader):
+            self._requests.write(serving[-1], None)
+            self._requests.work(serving[0], self._short)
+        yield from self._count(packets, self._short)
+
+    def _count_in_election(self, packets: int) -> Steps:
+        """The server that speaks first has begun the election. If the leader has stayed, this counts in a catch-up."""
+        if self._leader in self._absent:
+            yield from self._sleep(tuning.ECHO)
+        yield from self._count(packets, self._election)
+        if self._leader not in self._present:
+            self._leader = self.count.first_sender or self._present[0]
+
+    def _find_leader(self) -> Steps:
+        """While clients rest, a leader speaks first. Roles are surer, but an old one may still be shown for a while."""
+        count = self.count
+        has_roles = any(server.role for server in count.servers.values())
+        count.begin(1, self._present, self._now)
+        yield Until(
+            self._now + tuning.OLD_ROLE,
+            lambda: count.is_complete and (self._leads(count.first_sender) or not has_roles),
+        )
+        self._leader = max(self._present, key=lambda name: (self._leads(name), name == count.first_sender))
+
+    def _count(self, packets: int, longest: int) -> Steps:
+        self.count.begin(packets, self._present, self._now)
+        yield Until(self._now + longest, lambda: self.count.is_complete)
+        yield from self._sleep(tuning.AT_ONCE)  # A shrunk run has the fault at a time, which must not be the packet's.
+
+    def _change(self, scene: Scene) -> None:
+        leader, follower = self._talkers()
+        leaver, survivor = (leader, follower) if scene.leaves == "leader" else (follower, leader)
+        servers, absent = self.count.servers, [*self._absent]
+        returner = absent[0 if scene.returns == "first" else -1] if absent else survivor
+        self._requests.forget()
+        self._changed_at = self._now
+        if len(absent) >= max(1, (len(servers) - 1) // 2):
+            self._outbox.append(Undo(self._absent.pop(returner)))
+        # The fault model counts a server as down until it serves again.
+        all_run = all(each.up and not each.tries and not each.blocked for each in servers.values())
+        if all_run and scene.restarts != "nobody":
+            restarted = {"survivor": survivor, "absent": returner, "all": "all"}[scene.restarts]
+            self._restart(restarted, loses_power=scene.loses_power)
+        way = scene.by if self._may_stop_another(returner) else "partition"
+        shape = "isolate" if way == "partition" else ""
+        self._absent[leaver] = self._inject(family=way, shape=shape, on=leaver, lasts=UNTIL_UNDONE)
+        if scene.stranded and not scene.keeps_key:
+            self._requests.change_key()
+        for _ in range(scene.stranded):
+            self._requests.write(leaver, min(self._timeout, 2 * self._requests.latency + tuning.LEAST_TIMEOUT))
+
+    def _talkers(self) -> list[str]:
+        """The two servers of the last packet, the leader first. Without a packet, any two."""
+        talkers = self.count.packets[-1] if self.count.packets else self._present
+        return sorted(talkers, key=lambda name: name != self._leader)[:2]
+
+    def _may_stop_another(self, returner: str) -> bool:
+        """Whether no more than a minority would be stopped. A paused server is back at once, a killed one is not."""
+        servers = self.count.servers
+        stopped = [
+            name for name, each in servers.items() if not each.up or each.tries or (each.blocked and name != returner)
+        ]
+        return len(stopped) < (len(servers) - 1) // 2
+
+    def _restart(self, on: str, *, loses_power: bool) -> None:
+        if loses_power:
+            self._inject(family="power", on=on, delay=tuning.AT_ONCE, lasts=tuning.QUICK_RESTART)
+        else:
+            self._inject(family="kill", on=on, lasts=tuning.QUICK_RESTART)
+
+    def _bring_all_back(self) -> Steps:
+        self._outbox += map(Undo, self._absent.values())
+        self._absent.clear()
+        self._changed_at = self._now
+        yield from self._sleep(tuning.AT_ONCE)
+
+    # What is known of the system
+
+    def _leads(self, name: str) -> bool:
+        server = self.count.servers[name]
+        return server.up and server.believes() in PRIMARY_ROLES
+
+    @property
+    def _present(self) -> list[str]:
+        return [name for name in self.count.servers if name not in self._absent]
+
+    @property
+    def _asked(self) -> list[str]:
+        """The present servers that have a client."""
+        return [name for name in self._present if name in self._requests.owed.contacts]
+
+    @property
+    def _serving(self) -> list[str]:
+        """The present servers that have served since the last change."""
+        return [name for name in self._asked if self._requests.served_at.get(name, -1) >= self._changed_at]
+
+    @property
+    def _election(self) -> int:
+        """A time within which the system very likely elects a leader."""
+        return min(self._patience, max(tuning.LEAST_ELECTION, 2 * self._longest_wait))
+
+    @property
+    def _short(self) -> int:
+        """A time within which a server that serves very likely answers."""
+        if not self._longest_wait:
+            return self._timeout
+        return min(self._timeout, tuning.SLACK * (self._requests.latency + tuning.LEAST_TIMEOUT))

@@ -1,0 +1,104 @@
+"""All chances and limits of the search, each with its reason. Times are nanoseconds.
+
+benchmarks/README.md says what the search finds without each of its parts.
+"""
+
+from typing import Final
+
+from splitbrain.support.units import MILLISECOND, SECOND
+
+from ..scene import Restarted, Way
+
+# The scenes of a walk (bench/aiming/walks.py). A *style* takes one value of each tuple.
+
+STYLE: Final = 8
+"""So many scenes in a row have one style, because a bug often needs the same kind of step twice."""
+CUTS_SHORT: Final = (0.4, 0.6, 0.85)
+"""The chance that a scene is cut short after a leader has left. Bugs of elections need such scenes, others do not."""
+WITH_LEADER, AFTER_RESTART = 0.4, 0.15
+"""Factors of that chance. With a leader there is no election, and a restart shows its harm only if clients write."""
+RESTARTS: Final = (0.2, 0.6, 1.0)
+"""The chance of a restart after a scene that is cut short, when a server has just promised something."""
+AFTER_WHOLE: Final = 0.6
+"""The factor of that chance after a whole scene. A start is the most costly step of most servers."""
+RESTARTED: Final[dict[Restarted, int]] = {"survivor": 10, "absent": 8, "all": 1}
+"""The weights of those who restart. The survivor alone can tell the next majority what has happened.
+
+The absent server forgets how much of its log is committed, just before it must drop a part of that log.
+"""
+POWER_FAILURES: Final = 1 / 3
+"""The share of restarts that lose unsynced writes. Peers notice them late, because no connection is closed."""
+LEADER_LEAVES: Final = 0.85
+"""The chance that the leader leaves, and not the follower. Only that brings an election."""
+WAYS: Final[tuple[dict[Way, int], ...]] = ({"partition": 1}, {"partition": 1}, {"partition": 2, "kill": 1, "pause": 1})
+"""The weights of the ways to leave. Only a partition allows a restart beside it, and stranded writes."""
+ELECTION_PACKETS, WRITE_PACKETS = 10, 5
+"""About so many packets between two servers make an election with its first entry, and a write."""
+WRITES: Final = (2, 10, 10)
+"""The most writes of a whole scene. More than a few make a catch-up take several messages."""
+FLOODS: Final = (0, 0, 0.3)
+FLOOD: Final = 60
+"""The chance that a whole scene has so many writes, after which the absent server may need a snapshot."""
+STRANDED: Final = (0, 3, 16)
+"""The most writes for a server that is cut off. It must drop them later, and they may outnumber the new entries."""
+KEEPS_KEY: Final = 1 / 5
+"""The share of styles whose writes take one key. They show a write that is applied twice, and hide other harm."""
+
+# The rest decides the course of a run with a given plan. A change needs a field of `Rules`, or stored runs differ.
+
+PATIENCE: Final = 20 * SECOND
+"""The time that a system gets to elect a leader or to serve again, unless it states another."""
+AT_ONCE: Final = 1000
+"""Shorter than any step of a server. A power failure has this delay, so the sync that it interrupts does not end."""
+
+# The course of a walk (bench/driving/walk_course.py)
+
+QUICK_RESTART: Final = 10 * MILLISECOND
+"""How long a server stays down. It should be back before the next election begins."""
+PROBE_GAP: Final = 150 * MILLISECOND
+PROBE_GROWTH: Final = 0.15
+"""The least time between two requests that look for a leader, and its share of the wait so far."""
+ECHO: Final = 60 * MILLISECOND
+"""The time in which servers answer the packets that a cut has held back. An election begins later."""
+OLD_ROLE: Final = 450 * MILLISECOND
+"""The time within which the world asks each server for its role."""
+LEAST_ELECTION: Final = 2 * SECOND
+"""The least time that is allowed for an election. The elections so far may have been lucky."""
+LEAST_TIMEOUT: Final = 5 * MILLISECOND
+"""The time that a client needs to connect and to send."""
+SLACK: Final = 10
+"""A request is given up after so many times its usual latency. Waiting costs CPU time, since servers have timers."""
+KEYS_AFTER_RESTART: Final = 2
+"""So many of the latest keys are read again at a restarted server. A restart harms the end of a log."""
+MOST_STALLS: Final = 3
+"""A walk ends when a majority has not served so many times. Such a system needs all its servers."""
+
+# The course of an aimed run (aimer.py, bench/driving/aimed_course.py)
+
+DOWN: Final = 100 * MILLISECOND
+"""How long a server stays down. It usually repeats its operation after the restart, and gets one step further."""
+TO_BEGIN: Final = 10 * MILLISECOND
+"""The time within which a chosen fault begins. No other is chosen meanwhile."""
+SLOW: Final = SECOND // 8
+FAST: Final = SECOND // 100
+"""The mean time between two requests, and the same in a burst. Operations cost CPU time, and virtual time does not."""
+FURTHER_TRY: Final = 1 / 2
+"""The chance that a site is tried again at a visit. With 1, it would hit the same server in the same phase."""
+ROUNDS: Final = 3
+"""How often a run repeats its moves at most. A further round seldom reaches a new site."""
+FEW: Final = 4
+"""After a round with fewer aimed faults, the run also tries the sites of the next level."""
+STALL: Final = 5 * SECOND
+"""Clients that are not served for so long after the last fault wait in vain."""
+REJOIN: Final = 3 * SECOND
+"""The time within which a restarted server takes up the operation in which it was stopped, if it does so at all."""
+IDLE: Final = 30 * 3600 * SECOND
+"""The time that is skipped: more than a day, so that daily timers run out too."""
+BURST: Final = 100
+"""The number of successful operations in a burst. With large values, they fill a file of most servers."""
+
+# The reads after a fault (bench/driving/key_guard.py)
+
+READ_GAP: Final = 100 * MILLISECOND
+READ_TRIES: Final = 6
+"""A server is asked again after this gap, which doubles, and so often. Some servers answer only while they lead."""

@@ -1,0 +1,51 @@
+"""One step of a walk, as data."""
+
+from typing import Literal, get_args, get_type_hints
+
+from msgspec import Struct
+
+from splitbrain.errors import UsageError
+
+Way = Literal["partition", "kill", "pause"]
+Restarted = Literal["nobody", "survivor", "absent", "all"]
+
+
+class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_defaults=True):
+    """One step of a walk: at a packet between servers, its sender or its receiver leaves, and an absent server returns.
+
+    A scene names servers only by their part in it, so it fits any place of a walk, and any seed.
+
+    Args:
+        writes: The number of writes that clients get answered first. With 0 the scene is cut short: it does not wait
+            until clients are served, so it may end in the middle of an election.
+        packets: The number of packets after which the scene ends.
+        leaves: Which of the two servers of the last packet leaves. In an election, the one that spoke first counts as
+            the leader.
+        by: The fault that takes this server away.
+        stranded: The number of writes that this server gets once it is cut off.
+        restarts: Which server restarts: the other one of the two, the one that was absent, all, or none.
+        loses_power: Whether that restart loses unsynced writes.
+        returns: Which server returns, if several are absent: the one that left first, or last.
+        keeps_key: Whether the writes go to the key of the writes before them. That shows a write that is applied twice.
+    """
+
+    writes: int = 0
+    packets: int = 1
+    leaves: Literal["leader", "follower"] = "leader"
+    by: Way = "partition"
+    stranded: int = 0
+    restarts: Restarted = "nobody"
+    loses_power: bool = False
+    returns: Literal["first", "last"] = "first"
+    keeps_key: bool = False
+
+    def __post_init__(self) -> None:
+        for name, least in (("writes", 0), ("packets", 1), ("stranded", 0)):
+            if type(given := getattr(self, name)) is not int or given < least:
+                raise UsageError(f"Scene: {name} is {given!r}: give a whole number, at least {least}")
+        for name, words in _WORDS.items():
+            if (given := getattr(self, name)) not in words:
+                raise UsageError(f"Scene: {name} is {given!r}: choose among {', '.join(words)}")
+
+
+_WORDS = {name: words for name, hint in get_type_hints(Scene).items() if (words := get_args(hint))}
