@@ -154,6 +154,8 @@ class Verdict:
             raise UsageError("explain() needs the history that was judged: verdict.explain(history)")
         if not isinstance(known, History):
             raise mistaken("explain() takes the history that was judged", known, as_history(known))
+        if rows := resolve("splitbrain.reports.explain:named_rows")(self, known):  # it has no evidence
+            return "\n".join((self.reason, *rows))
         return "\n".join(resolve("splitbrain.reports.explain:explain")(self, known))
 
     def of(self, history: History) -> "Verdict":

@@ -13,15 +13,19 @@ from splitbrain.errors import HistoryError
 
 from .general_reader import read
 from .history import History
-from .reading import Spelled, parse, require_effect
+from .reading import Options, Spelled, parse, require_effect
 
 NAME = "the records"
 
 
 def from_records(records: Iterable[object], fields: Spelled = "", answers: Spelled = "") -> History:
     """The history in these records, which mean what they would mean in a file; the options are those of `load`."""
+    return from_records_with(records, parse(fields, answers))
+
+
+def from_records_with(records: Iterable[object], options: Options) -> History:
+    """The same as `from_records`, with parsed options."""
     lines = [json.dumps(_as_dictionary(each), default=_as_json) for each in records]
-    options = parse(fields, answers)
     history = read(NAME, "\n".join(lines).encode(), None, options) if lines else History()
     require_effect(history.reading.unused if history.reading else (), options)
     return history

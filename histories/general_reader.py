@@ -24,7 +24,7 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
             format = format or detect(name, data)
             if format != "splitbrain":
                 return _with_or_without_calls(name, data, format, options)
-            if any(flag != "f" for flag, _ in options):
+            if any(flag not in ("f", "model") for flag, _ in options):
                 raise UsageError("--fields and --answers are for files of other recorders: leave them out for a run")
             from .formats import jsonl
 
@@ -62,7 +62,4 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
         reading = infer(records, options)
     if reading.format == "etcd":
         reading = etcd_report.with_watches(reading, files.watches(name), options)
-    history = apply(reading, records)
-    if reading.questions or reading.answers:  # else the bytes need not be kept
-        return history.with_reader(partial(read, name, data, format, options))
-    return history
+    return apply(reading, records).with_reader(partial(read, name, data, format, options))

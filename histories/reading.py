@@ -17,6 +17,11 @@ Several fields may have no meaning, so `--fields none=term` is `{("none", "term"
 
 NO_OPTIONS: Final[Options] = {}
 
+OWN_MODEL: Final = ("model", "")
+"""The option that reads a file for a model of the user: names, inputs and outputs stay as they were recorded."""
+OWN: Final = "<own>"
+"""The kind of every operation in such a reading, so that no rule for a known operation applies to it."""
+
 Spelled: TypeAlias = "str | Mapping[str, str] | Iterable[str] | None"
 """An option as the user gives it: `client=worker,input=args.value`, or from Python `{"client": "worker"}`."""
 
@@ -98,6 +103,10 @@ class Reading(Struct, frozen=True):
     """Words that mean what they say, but could mean something else, such as `release:fail`. Their options are shown."""
 
     @property
+    def is_for_own_model(self) -> bool:
+        return OWN in self.names.values()
+
+    @property
     def options(self) -> Options:
         """The options that give this reading."""
         found = {} if self.format == "records" else {("format", ""): self.format}
@@ -123,7 +132,8 @@ class Reading(Struct, frozen=True):
         found |= {("answers", key): key.rpartition(":")[2] for key in self.literal}
         found |= {("answers", said): meaning for said, meaning in self.spellings.items()}
         found |= {("answers", f"ifmatch:{said}"): meaning for said, meaning in self.conditions.items()}
-        return found | {("f", f): ours for f, ours in self.names.items() if f != ours or f in self.doubted}
+        renamed = (f for f, ours in self.names.items() if ours not in (f, OWN) or f in self.doubted)
+        return found | {("f", f): self.names[f] for f in renamed}
 
     def __str__(self) -> str:
         return command_line(self.options)

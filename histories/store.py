@@ -15,7 +15,7 @@ from .formats.detect import require_format
 from .general_reader import read
 from .history import History
 from .jepsen_store import HISTORIES
-from .reading import Options, Spelled, parse, require_effect
+from .reading import OWN_MODEL, Options, Spelled, parse, require_effect
 from .transactions import files as transactions
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
 
 
 def _read(name: str, data: bytes, format: str | None, options: Options) -> History:
-    found = None if format else transactions.read(name, data, options)
+    found = None if format or OWN_MODEL in options else transactions.read(name, data, options)
     return read(name, data, format, options) if found is None else found
 
 

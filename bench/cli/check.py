@@ -43,8 +43,9 @@ _GIBIBYTE: Final = 2**30
     multiple=True,
     metavar="[PATTERN=]MODEL",
     help=f"Model that the histories must satisfy: {', '.join(NAMES)}. A first value follows a colon, as in "
-    "cas-register:0. `splitbrain list models` lists the operations of each model. With a PATTERN, the model "
-    "applies only to files whose path matches; the last match counts. [default: found from the operations]",
+    "cas-register:0. `splitbrain list models` lists the operations of each model. Name a model of your own as "
+    "module:NAME. With a PATTERN, the model applies only to files whose path matches; the last match counts. "
+    "[default: found from the operations]",
 )
 @click.option(
     "--level",

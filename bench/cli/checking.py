@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.models import NAMES, Model
-from splitbrain.checkers.models.catalogue import named
 from splitbrain.checkers.models.operation_names import parse_names
 from splitbrain.errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.initial import parse as parse_initial
@@ -20,7 +19,7 @@ from splitbrain.support.interrupts import PRESSES
 from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
 
 from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
-from ..judging.checker_choice import level_named
+from ..judging.checker_choice import level_named, model_named
 from ..judging.judge import Asked, CheckResult, judge
 from .check_output import choices, details, headline, read_as, to_json, write_report
 from .histories import have_one_client_each, histories, judged_alone, parts, passed_over
@@ -165,7 +164,7 @@ def _model(text: str) -> tuple[str, Model | Checker]:
     pattern, _, name = ("*", "", text) if kind in NAMES else text.partition("=")
     if not name:
         pattern, name = "*", text
-    return pattern, named(name)
+    return pattern, model_named(name)
 
 
 def _workload(name: str) -> "Workload":

@@ -5,10 +5,10 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from splitbrain.checkers.checker import Checker
+from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.models import Model
 from splitbrain.histories.jepsen_store import Store
-from splitbrain.histories.reading import Options, parse
+from splitbrain.histories.reading import OWN_MODEL, Options, parse
 
 if TYPE_CHECKING:
     from ..definition.workload import Workload
@@ -34,6 +34,15 @@ class Asked(Struct, frozen=True):
     """The level of isolation or consistency that is asked for, by its usual name."""
 
     @property
+    def own_model(self) -> Model | None:
+        """The model that judges, by itself or in the workload, if the user wrote it."""
+        models = map(model_in, self.workload.checkers) if self.workload and self.chosen is None else [self.chosen]
+        return next((each for each in models if isinstance(each, Model) and each.is_own), None)
+
+    @property
     def options(self) -> Options:
         """The options that say how a file is read."""
-        return {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
+        found = {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
+        model = self.own_model
+        is_plain = model is not None and "txn" not in model.functions  # else the readers of transactions come first
+        return found | {OWN_MODEL: ""} if is_plain else found

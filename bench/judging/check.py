@@ -6,14 +6,14 @@ from dataclasses import dataclass, replace
 
 from splitbrain.checkers.checker import Budget, Checker, budget_of
 from splitbrain.checkers.models import Model
-from splitbrain.checkers.models.catalogue import model_of, named
+from splitbrain.checkers.models.catalogue import model_of
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.argument_errors import as_history, mistaken
 from splitbrain.histories.history import History
 from splitbrain.reports.clients import names_in_file, renamed
 from splitbrain.support.units import Duration
 
-from .checker_choice import level_named
+from .checker_choice import level_named, model_named
 from .judge import Asked, CheckResult, judge
 from .stages import EVIDENCE
 
@@ -34,20 +34,20 @@ def check(
     Args:
         history: A history, a list of records, a file, or a run directory. A run directory is judged by its workload,
             and its other findings count too.
-        model: A model, or a name such as `"register:0"`. By default it is inferred from the operations, and the verdict
-            is unknown if no model fits.
+        model: A model, or a name such as `"register:0"` or `"module:NAME"`. By default it is inferred from the
+            operations, and the verdict is unknown if no model fits.
         budget: The limits of the check, or only a time limit such as `"10s"`. The default is 60 s and 2 GB.
         level: A name from `splitbrain list levels`, such as `"serializable"` or `"causal"`.
     """
-    given = _given(history)
     chosen: Model | Checker | None = None
     if level is not None:
         if not isinstance(level, str):
             raise mistaken("a level is a name such as 'serializable'", level)
         level = level_named(level)
     if model is not None:
-        chosen = named(model) if isinstance(model, str) else model_of(model)
-    for checked in judge(given, Asked(chosen, level=level), budget_of(budget)):
+        chosen = model_named(model) if isinstance(model, str) else model_of(model)
+    asked = Asked(chosen, level=level)
+    for checked in judge(_given(history, asked), asked, budget_of(budget)):
         if checked.stage.interrupted:
             raise KeyboardInterrupt
         if checked.stage.next != EVIDENCE:  # what the history still is can be asked for
@@ -55,14 +55,14 @@ def check(
     return _verdict(checked)
 
 
-def _given(history: object) -> str | History:
+def _given(history: object, asked: Asked) -> str | History:
     if isinstance(history, str | os.PathLike):
         return os.fsdecode(history)
     if isinstance(history, list | tuple):
-        from splitbrain.histories.dictionaries import are_records, from_records  # which few need
+        from splitbrain.histories.dictionaries import are_records, from_records_with  # which few need
 
         if are_records(history):
-            return from_records(history)
+            return from_records_with(history, asked.options)
     if not isinstance(history, History):
         raise mistaken("check() takes a splitbrain.History or the path of a file", history, as_history(history))
     return history

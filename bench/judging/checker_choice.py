@@ -12,7 +12,7 @@ from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.consistency import levels as consistency_levels
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import Model
-from splitbrain.checkers.models.catalogue import by_name, named
+from splitbrain.checkers.models.catalogue import ALIASES, NAMES, by_name, named
 from splitbrain.checkers.models.operation_names import functions
 from splitbrain.errors import RunDirectoryError, UsageError
 from splitbrain.histories.history import History
@@ -68,6 +68,22 @@ def checkers_for(
         return CheckerChoice(history, (chosen,), guessed=guessed)
     adapted = chosen.adapt(chosen, history)
     return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, guessed)
+
+
+def model_named(name: str) -> Model | Checker:
+    """A bundled model or checker, or the user's model at `module:NAME` or `file.py:NAME`. Raises UsageError."""
+    kind, _, attribute = name.partition(":")
+    if not attribute.isidentifier() or attribute in ("null", "true", "false"):
+        return named(name)
+    if kind in (*NAMES, *ALIASES):
+        try:
+            return named(name)
+        except UsageError:
+            if not os.path.isfile(f"{kind}.py"):  # the user's module may be called `bank` too
+                raise
+    from ..definition.catalogue import load
+
+    return load(name, {}, "model", Model)
 
 
 def level_named(name: str) -> str:

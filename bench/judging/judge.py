@@ -6,7 +6,7 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from splitbrain.checkers.checker import Budget, model_in
 from splitbrain.checkers.consistency.levels import WITHOUT_TIMES
@@ -19,7 +19,8 @@ from splitbrain.errors import AnswerError, ContractError, HistoryError, NoTimesE
 from splitbrain.histories import initial
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
-from splitbrain.histories.reading import Reading, field_option, require_effect, word
+from splitbrain.histories.reading import OWN_MODEL, Reading, field_option, require_effect, word
+from splitbrain.histories.source import is_part
 from splitbrain.histories.store import load_with
 
 from ..directories.names import HISTORY
@@ -59,6 +60,8 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
     history = _loaded(file, asked)
     if history.reading is not None and not asked.is_shared:
         require_effect(history.reading.unused, asked.options)
+    if history.reading and not (history.reading.questions or history.reading.answers or asked.own_model):
+        history = history.with_source(file=None)  # its bytes need not be kept
     check = _Check(replace(asked, store=store_of(file, history.reading)), budget, name or given, run_of(file))
     try:
         yield from check.results(history)
@@ -113,11 +116,22 @@ class _Check(Struct, frozen=True):
         from .readings import ReadingGrade, compare
 
         def decide(read: History, left: Budget) -> ReadingGrade:
+            if self._is_misread(read, history):
+                return ReadingGrade("unknown", has_model=False, interrupted=False)
             result = next(replace(self, budget=left)._stages(read))
             has_model = result.verdicts[0].details.get("model", "") is not None
             return ReadingGrade(result.grade, has_model, result.stage.interrupted)
 
         return compare(history, decide, self.budget)
+
+    def _is_misread(self, read: History, first: History) -> bool:
+        """Whether a reading with other fields than the first gives operations that the user's model never accepts."""
+        model = self.asked.own_model
+        if model is None or not read.reading or not first.reading or read.reading.fields == first.reading.fields:
+            return False
+        from splitbrain.checkers.models.own_models import fits
+
+        return not fits(model, self._named(read, has_workload=False))
 
     def _doubt_assumption(self, history: History, decided: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
         """A question if the history is invalid only by a doubtful assumption; otherwise notes on that assumption.
@@ -154,6 +168,11 @@ class _Check(Struct, frozen=True):
         history, reading = self._named(given, has_workload), given.reading
         if has_workload and reading is not None:
             reading = replace(reading, names=asked.names)
+        notes: tuple[str, ...] = ()
+        if asked.own_model is not None:
+            from splitbrain.checkers.models.own_models import fitted
+
+            _, history, notes = astuple(fitted(asked.own_model, history))
         try:
             choice = self._choose(history, given.reading, of_maelstrom)
         except NoModelError as why:
@@ -163,6 +182,7 @@ class _Check(Struct, frozen=True):
             choice = with_first_values(choice, history, asked.engine)
         if asked.level is not None and choice.model is not None:
             choice = at_level(choice, asked.level)
+        choice = replace(choice, notes=(*choice.notes, *notes))
         is_unfinished = self.run is not None and record is None
         for stage in _verdicts_of(choice, self.budget):
             result = CheckResult(self.name, history, choice, stage, self.budget, record, reading, is_unfinished)
@@ -232,6 +252,8 @@ def _with_line(error: OperationError, history: History, file: str, asked: Asked)
 
 def _reread_for(asked: Asked, history: History) -> History:
     """The history as it is read for the model and the first values that the user gave, which are no guesses."""
+    if asked.own_model is not None:
+        return _for_own_model(history)
     is_given = isinstance(asked.chosen, Model) or asked.initial is not None
     if not is_given or history.reading is None or history.reread is None:
         return history
@@ -252,6 +274,14 @@ def _reread_for(asked: Asked, history: History) -> History:
         fitting = [ours for key, ours in doubts if key == ("f", f) and ours in known]
         options |= {("f", f): fitting[0]} if len(fitting) == 1 else {}
     return history.reread(options) if options else history
+
+
+def _for_own_model(history: History) -> History:
+    """A history that was loaded without the model is read again, unless the user has changed its operations."""
+    file, reading = history.source.file, history.reading
+    if file is None or history.reread is None or reading is None or reading.is_for_own_model:
+        return history
+    return history.reread({OWN_MODEL: ""}) if is_part(history.operations, file.loaded.operations) else history
 
 
 def _without_left_out(history: History) -> History:

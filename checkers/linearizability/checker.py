@@ -330,6 +330,8 @@ def _reason(operations: Sequence[Operation], result: EngineResult, begin: int | 
     if result.conflict is not None:
         shown = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
         return f"{result.conflict.anomaly} (operation{'s' * (len(result.conflict.operations) > 1)} {shown})"
+    if result.validity is Validity.INVALID and result.reached is not None:
+        return f"the search stopped at operation {result.reached}"
     if result.validity is not Validity.UNKNOWN:
         return result.reason
     if result.order:

@@ -26,7 +26,7 @@ from splitbrain.histories.operation import Operation, Outcome, Value
 from splitbrain.histories.value import to_value
 
 from ..models.model import ANY, Model, State
-from ..models.values import canonical, show
+from ..models.values import canonical, hashable, show
 from ..verdict import Violation
 
 CONFIGURATIONS: Final = 2_000
@@ -286,7 +286,7 @@ class _Object:
             return []
         found: dict[Hashable, tuple[set[Hashable], State]] = {}
         for answer, following in self.model.step(each.state, operation):
-            found.setdefault(canonical(following), (set(), following))[0].add(answer)
+            found.setdefault(canonical(following), (set(), following))[0].add(hashable(answer))
         if not blind:
             found.pop(canonical(each.state), None)
         return [(frozenset(answers), following) for answers, following in found.values()]
@@ -341,7 +341,7 @@ class _Object:
         """What the operation may answer in the state if it leaves it as it is."""
         same = canonical(state)
         steps = self.model.step(state, operation)
-        return frozenset(answer for answer, following in steps if canonical(following) == same)
+        return frozenset(hashable(answer) for answer, following in steps if canonical(following) == same)
 
     def _agrees(self, output: Value, answers: Answers) -> bool:
         return any(answer is ANY or self.model.agrees(output, answer) for answer in answers)

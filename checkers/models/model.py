@@ -172,6 +172,12 @@ class Model:
         """Its name and operations in a line."""
         return f"<Model: {self.name}, with {', '.join(sorted(self.functions))}>"
 
+    @property
+    def is_own(self) -> bool:
+        """Whether the user wrote its step. Such a model sees the operations of a file as they were recorded."""
+        module = str(getattr(getattr(self.step, "func", self.step), "__module__", ""))
+        return not module.startswith(("splitbrain.checkers.models.", "splitbrain.bench.workloads."))
+
     def knowing(self, operations: Sequence[Operation]) -> "Model":
         """The model with all that it can say of these operations, all those on one object."""
         return self if self.among is None else self.among(operations)

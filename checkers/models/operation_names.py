@@ -117,7 +117,11 @@ def with_usual_names(history: History, given: Mapping[str, str], known: Set[str]
     if unknown := functions(history) - known:
         from splitbrain.histories.formats.vocabulary import operation
 
-        names = {f: history.reading.names.get(f, f) if history.reading else operation(f) for f in unknown}
+        reading = history.reading
+        if reading is not None and reading.is_for_own_model:  # the model would refuse the recorded name
+            names = {f: operation(f) for f in unknown if operation(f) in known}
+        else:
+            names = {f: reading.names.get(f, f) if reading else operation(f) for f in unknown}
     return renamed(history, {f: ours for f, ours in {**names, **given}.items() if f != ours})
 
 

@@ -1,8 +1,8 @@
 """Equality of values. Python holds that True == 1 == 1.0; a database that confuses them has lost what was written."""
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence, Set
 from itertools import chain
-from typing import Final
+from typing import Any, Final
 
 
 def is_default(value: object) -> bool:
@@ -11,12 +11,34 @@ def is_default(value: object) -> bool:
 
 
 def same(a: object, b: object) -> bool:
-    """Whether two values are the same, in type as well, all the way down."""
+    """Whether two values are the same, in type as well, all the way down.
+
+    A history has a tuple for each list, set and object, so a tuple `a` may be the same as one of these.
+    """
     if type(a) is not type(b):
-        return False
+        return isinstance(a, tuple) and _has_same_items(a, b)
     if isinstance(a, tuple) and isinstance(b, tuple):
         return len(a) == len(b) and all(map(same, a, b))
     return a == b or (a != a and b != b)
+
+
+def _has_same_items(items: tuple[Hashable, ...], other: object) -> bool:
+    if isinstance(other, Mapping):  # JSON has made a text of each name
+        pairs = {str(each[0]): each[1] for each in items if isinstance(each, tuple) and len(each) == 2}
+        has_names = len(items) == len(other) and pairs.keys() == {*map(str, other)}
+        return has_names and all(same(pairs[str(name)], value) for name, value in other.items())
+    if isinstance(other, Set):
+        return len(items) == len(other) and {*map(canonical, items)} == {*map(canonical, other)}
+    return isinstance(other, list | tuple) and len(items) == len(other) and all(map(same, items, other))
+
+
+def hashable(answer: Any) -> Any:
+    """An answer of a model, with tuples for its lists, and frozen sets for its sets and the pairs of its objects."""
+    if isinstance(answer, dict):
+        return frozenset((name, hashable(value)) for name, value in answer.items())
+    if type(answer) in (list, tuple) and not SIMPLE.issuperset(map(type, answer)):
+        return tuple(map(hashable, answer))
+    return tuple(answer) if type(answer) is list else frozenset(answer) if type(answer) is set else answer
 
 
 def canonical(value: Hashable) -> Hashable:

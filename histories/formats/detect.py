@@ -11,7 +11,7 @@ from splitbrain.errors import HistoryError, UsageError
 
 from .. import archives
 from ..history import History
-from ..reading import Options
+from ..reading import OWN_MODEL, Options
 from .notations.lines import UNDECODABLE
 
 if TYPE_CHECKING:
@@ -42,20 +42,23 @@ def records_in(
     from .known_formats import read_natively
 
     is_constant = constant and all(flag != "fields" for flag, _ in options)
-    if native and is_constant and (plain := read_natively(data, format)):
+    for_own_model = OWN_MODEL in options
+    if native and is_constant and not for_own_model and (plain := read_natively(data, format)):
         return plain
     if format == "jepsen-log" and not is_constant:
         raise UsageError("--fields is for records with names: a log of Jepsen has none")
     if format.startswith("jepsen"):
         from .jepsen import history, log
 
-        return history.read(path, data, is_constant) if format == "jepsen" else log.read(path, data)
+        if format == "jepsen":
+            return history.read(path, data, is_constant, for_own_model=for_own_model)
+        return log.read(path, data, for_own_model=for_own_model)
     from . import etcd
     from .notations.records import Records
     from .rows.table import Table
 
     source = Records(path, data)
-    records = iter(source)
+    records = source.with_whole_values() if for_own_model else iter(source)
     first = [*islice(records, 1)]
     if format == "etcd" or any(map(etcd.is_request, first)):
         if not is_constant:

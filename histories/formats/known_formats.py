@@ -17,7 +17,7 @@ from ..columns import NO_TIME, Columns
 from ..history import History
 from ..labels import Labels
 from ..operation import is_of_lock
-from ..reading import Reading
+from ..reading import OWN, Reading
 from ..value import to_value
 from .error_texts import hints_at_missing, is_silent_on_key
 from .notations.lines import Record, connect_errors
@@ -47,14 +47,17 @@ def constant(format: str, records: int, unused: Iterable[str] = ()) -> Reading:
     return Reading(format, {**fields, "none": tuple(unused)}, records=records)
 
 
-def history_of(table: "Table", unused: Iterable[str] = ()) -> History:
+def history_of(table: "Table", unused: Iterable[str] = (), *, for_own_model: bool = False) -> History:
     """The history in records of a known format. Raises `HistoryError`."""
-    from .application.operations import operations_of  # plain files do not need it
+    from .application.layout import functions_of  # plain files need neither
+    from .application.operations import operations_of
 
     shown = constant(table.format, len(table.lines), unused)
     named = {**shown.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
     fields = {meaning: names for meaning, names in named.items() if meaning != "none" and names[0] in table}
     reading = replace(shown, fields=fields, invocations=("invoke",) if "type" in fields else ())
+    if for_own_model and table.lines:
+        reading = replace(reading, names=dict.fromkeys(functions_of(reading, table), OWN))
     return (operations_of(reading, table) if table.lines else History()).with_reading(shown)
 
 

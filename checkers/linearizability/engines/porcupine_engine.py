@@ -44,9 +44,11 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
         completed = sum(operation.return_ is not None for operation in operations)
         reached = f"at most {info.statistics.deepest} of {completed} operations could be put in order so far"
         return EngineResult(validity, reason=f"{_limit(result.reason, budget)}; {reached}", work=work)
-    if validity is Validity.INVALID:
-        return EngineResult(validity, work=work)
     longest = info.partial_linearizations()[0]
+    if validity is Validity.INVALID:
+        ordered = {*max(longest, key=len, default=[])}
+        left = [(it.return_, it.index) for at, it in enumerate(operations) if at not in ordered and it.return_]
+        return EngineResult(validity, work=work, reached=min(left)[1] if left else None)
     order = tuple(operations[position].index for position in longest[0]) if longest else ()
     return EngineResult(validity, order=order, work=work)
 

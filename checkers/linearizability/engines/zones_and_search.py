@@ -72,10 +72,10 @@ def _search_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchRe
 def _result_of(answer: SearchResult, rows: Sequence[Operation], limits: Limits) -> EngineResult:
     """Translate an answer about columns to one about the operations in their rows."""
     work, native = answer.configurations, kernel.NATIVE
+    reached = None if answer.valid or answer.operation is None else rows[answer.operation].index
     if answer.valid is None:
-        reached = None if answer.operation is None else rows[answer.operation].index
         reason = limit_reached(answer.reason, limits)
         return EngineResult(Validity.UNKNOWN, reason=reason, work=work, native=native, reached=reached)
     if not answer.valid:
-        return EngineResult(Validity.INVALID, work=work, native=native)
+        return EngineResult(Validity.INVALID, work=work, native=native, reached=reached)
     return EngineResult(Validity.VALID, tuple(rows[number].index for number in answer.order), work=work, native=native)

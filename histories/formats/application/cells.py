@@ -84,6 +84,8 @@ class Cells:
 
     def inputs(self) -> list[Any]:
         """The input of each operation."""
+        if self.reading.is_for_own_model:
+            return self._own_inputs()
         found = self.asked("input", "value")
         if self.fields("value") and not self.reading.invocations:
             rows = zip(self.kinds, self.asked("input"), found, strict=True)
@@ -100,6 +102,8 @@ class Cells:
 
     def outputs(self) -> list[Any]:
         """The answer of each operation."""
+        if self.reading.is_for_own_model:
+            return self._where_used(self.answered("output"), self.answered("value"))
         found = self.answered("output", "value")
         if self.fields("value") and not self.reading.invocations:
             rows = zip(self.kinds, self.answered("output"), found, strict=True)
@@ -109,6 +113,21 @@ class Cells:
         for row, fence in self.marked("fence"):
             found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
         return found
+
+    def _own_inputs(self) -> list[Any]:
+        found = self._where_used(self.asked("input"), self.asked("value"))
+        for meanings in (PARTS["cas"], PARTS["transfer"]):
+            *firsts, last = parts = [*map(self.asked, meanings)]
+            users = {f for column in firsts for f, each in zip(self.f, column, strict=True) if each is not None}
+            found = self._where_used(found, last)  # `deposit amount=5` has only the last part
+            rows = zip(self.f, zip(*parts, strict=True), found, strict=True)
+            found = [joined if f in users else single for f, joined, single in rows]
+        return found
+
+    def _where_used(self, column: list[Any], other: list[Any]) -> list[Any]:
+        """The cells of the column; those of the other one for the operations of a name that never uses it."""
+        users = {f for f, each in zip(self.f, column, strict=True) if each is not None}
+        return [own if f in users else instead for f, own, instead in zip(self.f, column, other, strict=True)]
 
     def errors(self) -> list[Any]:
         """The error of each operation, or None. Go writes an error as an empty object."""

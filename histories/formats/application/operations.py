@@ -6,9 +6,9 @@ from typing import Any
 from ...event import NemesisEvent
 from ...history import History
 from ...operation import BY_KEY, Value
-from ...reading import Reading
+from ...reading import OWN, Reading
 from ..jepsen.nemesis import faults
-from ..jepsen.value_conventions import understood
+from ..jepsen.value_conventions import understood, with_own_keys
 from ..notations.forms import key_of, text_of, value_of
 from ..notations.lines import connect_errors
 from ..rows.moments import in_time_order
@@ -52,7 +52,10 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
     initial = _initial(cells, given["key"])
     history = History.from_columns(columns, _faults(cells), warnings, coarse=coarse, initial=initial)
-    if reading.invocations and cells.fields("value", "stated"):
+    if reading.is_for_own_model:
+        may_have_keys = reading.invocations and cells.fields("value") and not are_events and "key" not in reading.fields
+        history = with_own_keys(history) if may_have_keys else history
+    elif reading.invocations and cells.fields("value", "stated"):
         stated = [each is not None for each in picked(cells.answered("stated", "output"), places)]
         history = understood(history, stated, are_events or bool(cells.fields("key")), reading.names)
     _require_pairs(cells, history)
@@ -132,7 +135,7 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
         if found[row] == "unchanged":  # the tag joins the output later
             found[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READING else "ok", None
     for row, is_found in cells.marked("found"):
-        if not is_found and found[row] == "ok" and cells.kinds[row] in READING:
+        if not is_found and found[row] == "ok" and cells.kinds[row] in READING | {OWN}:
             found[row] = "absent"
     for row, is_unknown in cells.marked("unknown"):
         found[row] = "info" if is_unknown else found[row]

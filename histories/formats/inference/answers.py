@@ -28,6 +28,11 @@ _SPELLED: Final = Doubt("written values inside other text", "record the answers 
 
 def infer_answers(draft: Draft, history: History) -> None:
     """Decide the words in the answers of a history. Raises `HistoryError` if inputs are missing."""
+    if draft.is_for_own_model:
+        from .own_operations import infer_own_answers  # known formats need none of its rules
+
+        infer_own_answers(draft, history)
+        return
     if are_kafka_steps(history.columns):
         draft.names = {f: draft.options.get(("f", f), f) for f in sorted(history.columns.functions)}
         return

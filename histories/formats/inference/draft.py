@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ...reading import ALL, ECHO, MEANINGS, Doubt, Options, Question, Reading, word
+from ...reading import ALL, ECHO, MEANINGS, OWN, OWN_MODEL, Doubt, Options, Question, Reading, word
 from ..vocabulary import READING, VAGUE, WRITING, known_meaning, operation
 
 
@@ -11,6 +11,7 @@ class Draft:
 
     def __init__(self, options: Options, known: Reading) -> None:
         self.options, self.format, self.records = options, known.format, known.records
+        self.is_for_own_model = OWN_MODEL in options
         self.is_jepsen = known.format.startswith("jepsen")
         """Whether Jepsen wrote the file. Its words then mean the same in history.edn and history.txt."""
         self.fields, self.units, self.invocations = dict(known.fields), dict(known.units), known.invocations
@@ -102,6 +103,9 @@ class Draft:
 
     def name(self, functions: Iterable[str]) -> None:
         """Find the names that models have for these operations."""
+        if self.is_for_own_model:
+            self.names = dict.fromkeys(sorted(functions), OWN)
+            return
         self.names = {f: self.options.get(("f", f)) or self.names.get(f) or operation(f) for f in sorted(functions)}
         for kind, others in (("read", READING), ("write", WRITING)):
             vague = [f for f in self.names if f.lower() in VAGUE[kind] and ("f", f) not in self.options]

@@ -7,7 +7,7 @@ An operation of unknown outcome proves nothing, so a history whose errors are al
 from collections.abc import Sequence
 from typing import Final
 
-from ...reading import MEANINGS, OTHER, Question, word
+from ...reading import MEANINGS, OTHER, OWN, Question, word
 from ..error_texts import is_lost, is_silent_on_key
 from ..vocabulary import CHANGING, READING, TAKING, UNSPECIFIC, is_known_word, stems
 from .draft import Draft
@@ -32,7 +32,7 @@ def answers_in(error: object, kind: str) -> Sequence[str]:
         return ["fail", "false"]
     if kind == "delete" and not is_silent_on_key(error):
         return ["fail", "absent"]
-    return ["fail"] if kind in CHANGING | {"txn"} else []
+    return ["fail"] if kind in CHANGING | {"txn", OWN} else []
 
 
 class DoubtfulErrors:

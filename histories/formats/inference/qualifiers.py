@@ -26,7 +26,7 @@ def doubt_about(sample: Sample, field: Field) -> Doubt | None:
     return CONDITION if _only_writes_have(sample, field) else TRANSACTION if _groups(sample, field) else None
 
 
-def _is_known(field: Field) -> bool:
+def is_known(field: Field) -> bool:
     """Whether the name says what the field is. It counts only where the values fit several meanings."""
     is_named = field.stem in HARMLESS | MACHINES or head(field.name) in HARMLESS or known_meaning(field.stem) == "fail"
     return is_named or field.is_circumstance or field.suggests("node", "client", "remark", "id", "index", "time")
@@ -45,8 +45,8 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
     if field.suggests("version", "expected") and len({*writes}) < len(writes):  # each write makes a new version
         return True
     if sample.present == changes:  # nothing to compare with
-        return not _is_known(field) and not changes.isdisjoint(("write", "put", "insert"))
-    return not others or (field.is_only_of(changes) and not _is_known(field))
+        return not is_known(field) and not changes.isdisjoint(("write", "put", "insert"))
+    return not others or (field.is_only_of(changes) and not is_known(field))
 
 
 def guess_condition(glance: Glance) -> bool:
@@ -105,13 +105,13 @@ def _values_of_one_client_each(runs: _Runs) -> bool:
     field = runs.field
     has_several = len(runs.owners) > len(dict(runs.owners))
     is_of_test = field.is_circumstance or field.suggests("node", "remark", "time") or len(runs.by_client) == 1
-    return runs.are_short and not runs.are_shared and (not _is_known(field) or (has_several and not is_of_test))
+    return runs.are_short and not runs.are_shared and (not is_known(field) or (has_several and not is_of_test))
 
 
 def _numbers_that_each_client_counts(runs: _Runs) -> bool:
     """`round=1` twice, then `round=2` twice, for each client at its own pace. It is no phase of the whole test."""
     sample, field = runs.sample, runs.field
-    if not runs.are_short or not runs.are_shared or _is_known(field):
+    if not runs.are_short or not runs.are_shared or is_known(field):
         return False
     is_phase = len([*groupby(value for _, value in runs.timed)]) == len({*field.asked})
     is_of_keys = sample.determines(sample.draft.having("key"), field.name)

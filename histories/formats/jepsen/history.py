@@ -27,7 +27,7 @@ _USED: Final = {*FIELDS, ":output"}
 _TYPES: Final = (":invoke", ":ok", ":fail", ":info")
 
 
-def read(path: str, data: bytes, is_constant: bool = True) -> History | Table:
+def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: bool = False) -> History | Table:
     """The history by the constant reading; the records if that does not explain them. Raises `HistoryError`."""
     source = Source(path, data)
     maps = [*_maps(source)]
@@ -35,8 +35,9 @@ def read(path: str, data: bytes, is_constant: bool = True) -> History | Table:
     unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _USED]
     if is_constant and all(map(_is_op, own)):
         try:
-            found = history_of(Table(source, (record_of(each) for source.number, each in maps), "jepsen"), unused)
-            if is_complete(found, data):
+            table = Table(source, (record_of(each) for source.number, each in maps), "jepsen")
+            found = history_of(table, unused, for_own_model=for_own_model)
+            if not unused if for_own_model else is_complete(found, data):
                 return found
         except HistoryError as error:
             if not unused:

@@ -26,7 +26,7 @@ _ALMOST: Final = re.compile(r"(?:^|\s)(?:-?[0-9]+\s+:(?:invoke|ok|fail|info)\s+\
 _MAY_GO_ON: Final = re.compile(r"[^\s\])}\"]$")
 
 
-def read(path: str, data: bytes) -> History:
+def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
     """The history in the file's bytes. A torn last line is left out with a warning. Raises `HistoryError`."""
     source = Source(path, data)
     *lines, last = source.text().split("\n")
@@ -52,7 +52,8 @@ def read(path: str, data: bytes) -> History:
     if not ops:
         raise HistoryError("no line is an operation, `process :type :f value`", path)
     source.warnings += left_out(others)
-    return history_of(Table(source, (each for source.number, each in ops.items()), "jepsen-log"))
+    table = Table(source, (each for source.number, each in ops.items()), "jepsen-log")
+    return history_of(table, for_own_model=for_own_model)
 
 
 @lru_cache(1 << 14)  # most lines of a log repeat another

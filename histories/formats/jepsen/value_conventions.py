@@ -50,6 +50,15 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
     return _on_every_key(history) if are_keyed and not all(columns.key) else history
 
 
+def with_own_keys(said: History) -> History:
+    """For a model of the user, all values stay, unless each is `[key value]` and some operation has `[key nil]` only."""
+    inputs = [*combinations(said.columns, "f", "input")]
+    if not all(_is_pair(value) for _, value in inputs):
+        return said
+    without_input = said.columns.functions - {f for f, value in inputs if value[1] is not None}
+    return said.with_columns(_with_keys(said.columns)) if without_input else said
+
+
 def _has_flat_cas(said: Columns) -> bool:
     """Whether each compare-and-set has `[key old new]`, and all other operations `[key value]` or nothing."""
     comparing = {f for f in said.functions if operation(f) == "cas"}

@@ -45,6 +45,12 @@ class Records(Source):
     def __iter__(self) -> Iterator[Record]:
         return map(without_variants, _unfolded(self.as_written()))
 
+    def with_whole_values(self) -> Iterator[Record]:
+        """The records, in which an input or an answer such as `["ok", 5]` is not taken for a variant."""
+        for record in _unfolded(self.as_written()):
+            values = (name for name in record if suggested(str(name)).keys() & {"input", "output", "value"})
+            yield without_variants(record) | {name: record[name] for name in values}
+
     def as_written(self) -> Iterator[Record]:
         """The records as the file has them. No text in a field is taken for further fields or records."""
         self.warnings.clear()

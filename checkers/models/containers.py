@@ -1,0 +1,53 @@
+"""Recorded lists and objects as a user's model sees them: tuples that are equal to lists and dictionaries too."""
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from splitbrain.histories.operation import Value
+
+
+class Items(tuple[Any, ...]):
+    """A list of a history."""
+
+    def __eq__(self, other: object) -> bool:
+        return tuple.__eq__(self, tuple(other) if isinstance(other, list) else other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = tuple.__hash__
+
+
+class Fields(Items):
+    """An object, which a history keeps as its sorted pairs. It can be read like a dictionary: `answer["holder"]`."""
+
+    def __eq__(self, other: object) -> bool:
+        return dict(self.items()) == other if isinstance(other, Mapping) else super().__eq__(other)
+
+    __hash__ = tuple.__hash__
+
+    def __getitem__(self, name: Any) -> Any:
+        return dict(self.items())[name] if isinstance(name, str) else super().__getitem__(name)
+
+    def __contains__(self, name: object) -> bool:
+        return name in (self.keys() if isinstance(name, str) else self.items())
+
+    def get(self, name: str, default: Any = None) -> Any:
+        return dict(self.items()).get(name, default)
+
+    def keys(self) -> Iterable[str]:
+        return [name for name, _ in self]
+
+    def values(self) -> Iterable[Any]:
+        return [value for _, value in self]
+
+    def items(self) -> Iterable[tuple[str, Any]]:
+        return [*self]
+
+
+def in_containers(value: Value) -> Value:
+    """The value with `Items` or `Fields` for each tuple in it."""
+    if not isinstance(value, tuple):
+        return value
+    are_pairs = all(isinstance(each, tuple) and len(each) == 2 and isinstance(each[0], str) for each in value)
+    return (Fields if are_pairs else Items)(map(in_containers, value))

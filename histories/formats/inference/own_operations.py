@@ -1,0 +1,139 @@
+"""The rules for the operations of a user's model. None looks at the name of an operation, or changes a value."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from ...history import History
+from ...reading import ALL, Doubt, Question, field_option, word
+from ..application.answers import Answers
+from ..application.cells import PARTS
+from ..error_texts import is_lost
+from ..field_names import HARMLESS
+from ..vocabulary import known_meaning
+from .accounting import account_for_the_rest
+from .draft import Draft
+from .identities import infer_identities
+from .outcome_fields import infer_outcome_fields
+from .qualifiers import is_known
+from .sample import Field, Sample
+from .signs import types
+
+_FURTHER: Final = Doubt(
+    "an argument or an answer", "record all arguments in one field and the whole answer in another, as lists or objects"
+)
+
+
+def infer_own_fields(sample: Sample) -> None:
+    """Give every field a meaning, or `none`."""
+    for rule in RULES:
+        rule(sample)
+    account_for_the_rest(sample)
+
+
+def infer_own_answers(draft: Draft, history: History) -> None:
+    """Answers stay as they are, unless the user gives them a meaning. One such as `timeout` is a question."""
+    draft.name(history.columns.functions)
+    answers = Answers(history, draft.reading())
+    lost: list[tuple[str, str]] = []
+    for f in draft.names:
+        found = answers.distinct(answers.of(f, answers.columns.output))
+        for said, value in sorted({ALL: None, **{word(v): v for v in found if type(v) is not tuple}}.items()):
+            if given := draft.given_meaning(f, said):
+                draft.answers.setdefault(f, {})[said] = given
+            elif type(value) is str and value not in answers.written and not value.isdecimal() and is_lost(value):
+                lost.append(("answers", f"{word(f)}:{said}"))
+    if lost:
+        subject = f"what `{lost[0][1]}` means"
+        choices = {"an answer": dict.fromkeys(lost, "value"), "outcome unknown": dict.fromkeys(lost, "info")}
+        draft.questions[subject] = Question(subject, choices, only_excuses=True)
+
+
+def _users(sample: Sample, field: Field) -> set[str]:
+    """The names of the operations that have a value in the field."""
+    rows = zip(sample.functions, field.asked, field.answered, strict=True)
+    return {f for f, asked, answered in rows if (asked, answered) != (None, None)}
+
+
+def _named_parts(sample: Sample) -> None:
+    """`swap expected=1 new=2` has the input `[1, 2]`, and `pay from=a to=b amount=5` has `["a", "b", 5]`."""
+    for meanings in (PARTS["transfer"], PARTS["cas"]):
+        if all(sample.free(each) for each in meanings):
+            for meaning in meanings:
+                sample.give(meaning, sample.free(meaning)[:1])
+
+
+def _named_values(sample: Sample) -> None:
+    """`arg=5 result=OK`. Several fields have one meaning if no operation uses two of them."""
+    for meaning in ("output", "value", "input"):
+        for field in sample.free(meaning):
+            if _users(sample, field).isdisjoint(_users(sample, sample.having(meaning))):
+                sample.give(meaning, [field])
+
+
+def _outcomes_and_identities(sample: Sample) -> None:
+    """`worker=3 key=x status=timeout` mean what they mean for any model."""
+    infer_outcome_fields(sample)
+    infer_identities(sample)
+
+
+def _flag_as_answer(sample: Sample) -> None:
+    """`contains in=3 found=true` has its answer in the flag."""
+    draft, flag = sample.draft, sample.having("found")
+    users = _users(sample, flag)
+    if not flag or draft.is_given("found") or users & _users(sample, sample.having("output")):
+        return
+    as_answer = {"found": "", "output": "+".join((*draft.having("output"), flag.name))}
+    may_have_answers = users & _users(sample, sample.having("value"))
+    draft.choose(f"what `{flag.name}` is", [as_answer, {"found": flag.name}] if may_have_answers else [as_answer])
+
+
+def _outcome_as_answer(sample: Sample) -> None:
+    """`push success=false` or `push status=full` may be the answer, if `push` has no other."""
+    draft, outcome = sample.draft, sample.having("outcome")
+    lack_answers = _users(sample, outcome) - _users(sample, sample.having("output"))
+    if not lack_answers or draft.is_given("outcome") or draft.is_given("output"):
+        return
+    as_answer = {"output": "+".join((*draft.having("output"), outcome.name)), "outcome": ""}
+    may_tell = bool in types(outcome.answers()) or {*map(known_meaning, outcome.answers())} - {"ok", "info"}
+    if may_tell or not draft.having("output"):
+        draft.choose(f"what `{outcome.name}` is", [{"outcome": outcome.name}, as_answer])
+
+
+def _other_fields(sample: Sample) -> None:
+    """`withdraw qty=5` may be an input or an answer. So may `lease in=a ttl=30`, which has no room for one more."""
+    draft = sample.draft
+    for field in sample.free():
+        users = _users(sample, field)
+        is_everywhere = users == {*sample.functions}
+        is_remark = is_known(field) and (is_everywhere or field.stem in HARMLESS - {"ttl", "revision", "etag"})
+        if not users or is_remark:
+            continue
+        meanings = _open_meanings(sample, users)
+        is_argument = not is_everywhere or len(users) == 1 or field.suggests("input", "output", "value")
+        if not meanings and not is_argument:
+            continue
+        choices = {f"the {each}": field_option(each, *draft.having(each), field.name) for each in meanings}
+        choices["no meaning"] = field_option("none", field.name)
+        draft.ask(f"what `{field.name}` is", choices, None if meanings else _FURTHER)
+        sample.give(meanings[0] if meanings else "none", [field])
+
+
+def _open_meanings(sample: Sample, users: set[str]) -> Sequence[str]:
+    """The meanings for which these operations have no field yet. A `value` stands for one of the two."""
+    lacking = [each for each in ("output", "input") if users.isdisjoint(_users(sample, sample.having(each)))]
+    if users & _users(sample, sample.having("value")):
+        lacking = lacking if len(lacking) == 2 and not sample.draft.invocations else []
+    elif len(lacking) == 2:
+        lacking = ["value"]
+    return [each for each in lacking if not sample.draft.is_given(each)]
+
+
+RULES: Final = (
+    _named_parts,
+    _named_values,
+    _outcomes_and_identities,
+    _flag_as_answer,
+    _outcome_as_answer,
+    _other_fields,
+)
+"""All rules apply, in this order. Each takes fields that are still free."""
