@@ -38,9 +38,12 @@ MEANINGS: Final = {
     "value": "a value",
     "invoke": "an invocation",
     "previous": "the text before the append",
+    "count": "a count of elements",
     "decoded": "written values in another spelling",
 }
 """The meanings that a word can have. An answer may also stand for a value in JSON, such as `false` or `0`."""
+
+COUNT: Final = "count"
 
 ECHO: Final = "<input>"
 ALL: Final = "<all>"
@@ -101,6 +104,10 @@ class Reading(Struct, frozen=True):
     """Words in the field `ifmatch` that are no tags: `null` is no condition, and `absent` expects a missing key."""
     literal: tuple[str, ...] = ()
     """Words that mean what they say, but could mean something else, such as `release:fail`. Their options are shown."""
+
+    def with_meaning(self, meaning: str) -> set[str]:
+        """The operations, by the names that models have for them, all of whose answers have this meaning."""
+        return {self.names[f] for f, words in self.answers.items() if words.get(ALL) == meaning}
 
     @property
     def is_for_own_model(self) -> bool:

@@ -72,8 +72,12 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
 
 
 def _read(name: str, data: bytes, format: str | None, options: Options) -> History:
-    found = None if format or OWN_MODEL in options else transactions.read(name, data, options)
-    return read(name, data, format, options) if found is None else found
+    try:
+        found = None if format or OWN_MODEL in options else transactions.read(name, data, options)
+        return read(name, data, format, options) if found is None else found
+    except HistoryError:
+        transactions.refuse_log_without_results(name, data)
+        raise
 
 
 def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:

@@ -10,13 +10,14 @@ from splitbrain.checkers.advice.lints import lints
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
-from splitbrain.histories.reading import Reading
+from splitbrain.histories.reading import COUNT, Reading
 
 from .checker_choice import (
     CheckerChoice,
 )
 from .grades import UNFINISHED, Observed, grade_of, is_cut_short, observed_in
 from .stages import Verdicts
+from .unjudged_answers import NOTHING_JUDGED, accepts_anything, has_only_writes
 
 if TYPE_CHECKING:
     from splitbrain.reports.record import Grade, RunRecord
@@ -52,9 +53,19 @@ class CheckResult(Struct, frozen=True, dict=True):
         grade, sentence = grade_of(self.history, self.verdicts, self._observed)
         if grade == "vacuous" and self.record is None:
             sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
+        elif self.has_only_writes:
+            grade, sentence = "vacuous", f"{NOTHING_JUDGED}, because only writes were answered: record reads too"
+        elif grade == "valid" and accepts_anything(self.choice):
+            sentence += f", but {NOTHING_JUDGED}: the model allows any"
         if self.record is not None and is_cut_short(self.record) and grade != "interrupted":
             sentence += "; the run was interrupted, so this history was cut short"
         return grade, sentence
+
+    @cached_property
+    def has_only_writes(self) -> bool:
+        """Whether a file passes only because none of its answers could have been wrong."""
+        is_so = self.record is None and has_only_writes(self.history, self.choice, self.reading)
+        return is_so and grade_of(self.history, self.verdicts, self._observed)[0] == "valid"
 
     @property
     def _observed(self) -> Observed | None:
@@ -97,7 +108,9 @@ class CheckResult(Struct, frozen=True, dict=True):
         """The name of a model that differs in what nobody recorded, and by which the history is valid."""
         if self.choice.model is None or self.stage.interrupted or self.verdicts[0].validity is not Validity.INVALID:
             return None
-        if self.verdicts[0].checker != "linearizable":
+        if self.verdicts[0].checker != "linearizable" or self.choice.model.is_own:
+            return None
+        if self.reading is not None and self.reading.with_meaning(COUNT):  # no other model would judge them
             return None
         from splitbrain.checkers.advice.alternative_model import valid_instead
 

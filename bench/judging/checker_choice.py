@@ -1,7 +1,7 @@
 """Finds the checkers for a recorded history: those the user names, those of its workload, or a guessed model."""
 
 import os
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
@@ -178,6 +178,18 @@ def with_first_values(by: CheckerChoice, history: History, engine: str | None) -
         else:
             checkers.append(checker_with(checker, by.history))
     return replace(by, checkers=tuple(checkers))
+
+
+def with_counts(by: CheckerChoice, history: History, counting: Set[str], level: str | None) -> CheckerChoice:
+    """The same model, in which these operations answer counts. Raises UsageError for a level that cannot judge them."""
+    if not counting or by.model is None:
+        return by
+    if level not in (None, consistency_levels.LINEARIZABLE):
+        raise UsageError(f"counts are not judged at the level {level}: say <all>=ok in place of <all>=count")
+    from splitbrain.checkers.models.counts import adapted_to_counts
+
+    adapted = adapted_to_counts(by.model, history, counting)
+    return replace(by, history=adapted.history, checkers=(linearizable(adapted.model), *by.checkers[1:]))
 
 
 def checkers_of_workload(

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Iterator
 from itertools import chain
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
@@ -11,6 +11,7 @@ from msgspec.structs import astuple, replace
 from splitbrain.checkers.checker import Budget, model_in
 from splitbrain.checkers.consistency.levels import WITHOUT_TIMES
 from splitbrain.checkers.gate import LEFT_OUT
+from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ADVICE
 from splitbrain.checkers.models.operation_names import renamed, with_usual_names
@@ -19,9 +20,10 @@ from splitbrain.errors import AnswerError, ContractError, HistoryError, NoTimesE
 from splitbrain.histories import initial
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
-from splitbrain.histories.reading import OWN_MODEL, Reading, field_option, require_effect, word
+from splitbrain.histories.reading import COUNT, OWN_MODEL, Reading, field_option, require_effect, word
 from splitbrain.histories.source import is_part
 from splitbrain.histories.store import load_with
+from splitbrain.histories.time_limit import BETWEEN_LOOKS, OutOfTimeError, time_limit
 
 from ..directories.names import HISTORY
 from .asked import Asked as Asked
@@ -35,9 +37,11 @@ from .checker_choice import (
     checkers_of_workload,
     maelstrom_workload,
     run_of,
+    with_counts,
     with_first_values,
 )
 from .stages import Verdicts, judging
+from .unjudged_answers import with_ignored_answers
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -45,6 +49,11 @@ if TYPE_CHECKING:
     from splitbrain.reports.record import RunRecord
 
     from .readings import Comparison
+
+_OUT_OF_TIME: Final = (
+    "the time was used up before all readings of the file were judged: give the check more --time, or choose one "
+    "reading with the options of `Read as`"
+)
 
 
 def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") -> Iterator[CheckResult]:
@@ -57,7 +66,15 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
         yield from _Check(asked, budget, name).results(given)
         return
     file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else file_of(given)
-    history = _loaded(file, asked)
+    clock = Deadline(budget)
+    try:
+        with time_limit(budget.seconds):
+            history = _loaded(file, asked)
+    except OutOfTimeError:
+        why = "the time was used up while the file was read: give the check more --time"
+        yield _Check(asked, budget, name or given).undecided(History(), None, why)
+        return
+    budget = clock.left() if len(history) >= BETWEEN_LOOKS else budget  # else the time went into loading modules
     if history.reading is not None and not asked.is_shared:
         require_effect(history.reading.unused, asked.options)
     if history.reading and not (history.reading.questions or history.reading.answers or asked.own_model):
@@ -91,9 +108,13 @@ class _Check(Struct, frozen=True):
         """Settle the doubts about the file, decide, settle the doubts about an invalid verdict, and look for more."""
         history = _reread_for(self.asked, given)
 
-        readings = self._compare_readings(history)
+        try:
+            readings = self._compare_readings(history)
+        except OutOfTimeError:
+            yield self.undecided(history, history.reading, _OUT_OF_TIME)
+            return
         if readings is not None and readings.alternatives:
-            result = self._undecided(history, history.reading, readings.sentence)
+            result = self.undecided(history, history.reading, readings.sentence)
             yield replace(result, alternatives=readings.alternatives)
             return
 
@@ -120,7 +141,7 @@ class _Check(Struct, frozen=True):
                 return ReadingGrade("unknown", has_model=False, interrupted=False)
             result = next(replace(self, budget=left)._stages(read))
             has_model = result.verdicts[0].details.get("model", "") is not None
-            return ReadingGrade(result.grade, has_model, result.stage.interrupted)
+            return ReadingGrade(result.grade, has_model, result.stage.interrupted, result.has_only_writes)
 
         return compare(history, decide, self.budget)
 
@@ -156,7 +177,7 @@ class _Check(Struct, frozen=True):
             return None, ()
         if other.grade not in doubt.asks_if:
             return None, doubt.notes(other.grade, other.sentence)
-        question = self._undecided(decided.history, decided.reading, f"It depends on {doubt.subject}:")
+        question = self.undecided(decided.history, decided.reading, f"It depends on {doubt.subject}:")
         return replace(question, alternatives=doubt.alternatives(other.grade)), ()
 
     def _stages(self, given: History) -> Iterator[CheckResult]:
@@ -176,10 +197,13 @@ class _Check(Struct, frozen=True):
         try:
             choice = self._choose(history, given.reading, of_maelstrom)
         except NoModelError as why:
-            yield self._as_recorded(replace(self._undecided(history, reading, str(why)), record=record))
+            yield self._as_recorded(replace(self.undecided(history, reading, str(why)), record=record))
             return
         if asked.initial is not None and history.initial is not None:
             choice = with_first_values(choice, history, asked.engine)
+        if reading is not None and choice.model is not None and asked.own_model is None:
+            choice = with_counts(choice, history, reading.with_meaning(COUNT), asked.level)
+            reading = with_ignored_answers(reading, history, choice)
         if asked.level is not None and choice.model is not None:
             choice = at_level(choice, asked.level)
         choice = replace(choice, notes=(*choice.notes, *notes))
@@ -236,7 +260,7 @@ class _Check(Struct, frozen=True):
             return checkers_of_run(history, self.run, asked.engine)
         return checkers_for(history, asked.chosen, asked.engine, reading)
 
-    def _undecided(self, history: History, reading: Reading | None, why: str) -> CheckResult:
+    def undecided(self, history: History, reading: Reading | None, why: str) -> CheckResult:
         """The result `unknown`. The user has named no model, so the findings of a run still count."""
         choice = CheckerChoice(history, (), guessed=self.asked.chosen is None and self.asked.level is None)
         return CheckResult(self.name, history, choice, _unknown(why), self.budget, reading=reading)

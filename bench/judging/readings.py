@@ -12,6 +12,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.reading import Doubt, Options, Question, Reading, command_line
+from splitbrain.histories.time_limit import OutOfTimeError, time_limit
 
 MOST: Final = 100
 """How many readings of one file are judged."""
@@ -40,6 +41,7 @@ class ReadingGrade(Struct, frozen=True):
     grade: str
     has_model: bool
     interrupted: bool
+    has_only_writes: bool = False
 
 
 class _GradedReading(Struct, frozen=True):
@@ -49,6 +51,11 @@ class _GradedReading(Struct, frozen=True):
     questions: Sequence[Question]
     grade: str
     unused: Sequence[tuple[str, str]] = ()
+    has_only_writes: bool = False
+
+    def contradicts(self, grade: str) -> bool:
+        """A reading in which nothing succeeded does not count, because a recorder has some word for success."""
+        return grade == "invalid" if self.has_only_writes else self.grade not in ("", "vacuous", grade)
 
     def answering(self, count: int | None = None) -> Options:
         """The options, with the choice that was taken for the first questions."""
@@ -73,12 +80,16 @@ class _Fork(Struct, frozen=True):
 
 
 def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> Comparison:
-    """Judge the readings, those with the fewest other choices first, until two disagree. They share the time limit."""
+    """Judge the readings, those with the fewest other choices first, until two disagree. They share the time limit.
+
+    Raises OutOfTimeError if it ends before a reading is decided, because that is no disagreement.
+    """
     end = None if budget.seconds is None else monotonic() + budget.seconds
 
     def judged(options: Options) -> _GradedReading:
         try:
-            read = history.reread(options) if options and history.reread else history
+            with time_limit(None if end is None else end - monotonic()):
+                read = history.reread(options) if options and history.reread else history
             checked = judge(read, budget if end is None else replace(budget, seconds=max(end - monotonic(), 0.001)))
         except HistoryError:  # the file does not allow this reading
             return _GradedReading(options, () if options or not history.reading else history.reading.questions, "")
@@ -88,8 +99,11 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
             return _GradedReading(options, (), "")
         if checked.interrupted:
             raise KeyboardInterrupt
+        if checked.grade == "unknown" and end is not None and monotonic() > end:
+            raise OutOfTimeError
         reading = read.reading or Reading()
-        return _GradedReading(options, reading.questions, checked.grade if checked.has_model else "", reading.unused)
+        grade = checked.grade if checked.has_model else ""
+        return _GradedReading(options, reading.questions, grade, reading.unused, checked.has_only_writes)
 
     first = judged({})
     waiting, count = deque[tuple[_GradedReading, _Fork | None, str]]([(first, None, "")]), 1
@@ -108,7 +122,7 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
             if not is_settled and parent is first and first.grade:
                 return fork.shown("It depends on", {})
             for each in others.values():
-                if each.grade not in ("", "vacuous", first.grade):  # a recorder has some word for success
+                if each.contradicts(first.grade):
                     return fork.shown("It depends on", {branch: each} if origin else {})
             if count > MOST or (end is not None and monotonic() > end):
                 return fork.shown("There are too many readings to judge them all. Say", {})

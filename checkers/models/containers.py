@@ -1,6 +1,6 @@
 """Recorded lists and objects as a user's model sees them: tuples that are equal to lists and dictionaries too."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.histories.operation import Value
@@ -35,13 +35,13 @@ class Fields(Items):
     def get(self, name: str, default: Any = None) -> Any:
         return dict(self.items()).get(name, default)
 
-    def keys(self) -> Iterable[str]:
+    def keys(self) -> list[str]:
         return [name for name, _ in self]
 
-    def values(self) -> Iterable[Any]:
+    def values(self) -> list[Any]:
         return [value for _, value in self]
 
-    def items(self) -> Iterable[tuple[str, Any]]:
+    def items(self) -> list[tuple[str, Any]]:
         return [*self]
 
 

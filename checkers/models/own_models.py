@@ -34,7 +34,10 @@ def fitted(model: Model, history: History) -> Adapted:
     meant: dict[str, Value] = {}
     for f, trial in _trials(model, history).items():
         if f not in answering and trial.uses_input() and not trial.is_accepted():
-            meant |= {f: answer for answer in (True, None) if trial.is_accepted(output=answer)}
+            if trial.is_accepted(output=None):
+                meant[f] = None
+            elif trial.is_accepted(output=True):
+                meant[f] = True
     notes = (
         f"{f} has no answer beside its input, so it counts as answering {show(it)}" for f, it in meant.items() if it
     )

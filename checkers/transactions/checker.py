@@ -95,6 +95,8 @@ class Isolation:
                 opened = judge(with_open_reads(history), levels, self.level, clock.spent)
             if opened.levels[self.level].validity is not Validity.UNKNOWN:
                 found, verdict = opened, verdict_of(opened, self.level)
+        if verdict.validity is Validity.UNKNOWN and given.omitted and clock.spent():  # the slower methods might decide
+            verdict = replace(verdict, reason=verdict.reason.replace(given.omitted, "the time ran out"))
         return found, verdict
 
 
@@ -120,7 +122,14 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
         validity, reason = Validity.UNKNOWN, "no transaction was ok"
     elif not any(given.steps_of(t) for t, outcome in enumerate(given.outcome) if outcome == OK):
         return Verdict(level, Validity.UNKNOWN, "no transaction that was ok had any step", judged=0)
+    elif validity is Validity.VALID and not given.omitted and not _has_reads(given):
+        reason += ", but none of them read, so no answer could have been wrong"
     return Verdict(level, validity, reason, details=_details(found))
+
+
+def _has_reads(given: Transactions) -> bool:
+    steps = (step for t, outcome in enumerate(given.outcome) if outcome == OK for step in given.steps_of(t))
+    return any(step[0] not in ("w", "append") for step in steps)
 
 
 def _with_timed_levels(verdict: Verdict) -> Verdict:
@@ -163,6 +172,9 @@ def _by_linearizability(history: History, given: Transactions, unknown: Verdict,
         return replace(
             found, checker=proven, reason=f"{in_words(proven)} is violated; weaker levels are unknown because {why}"
         )
+    if found.validity is Validity.UNKNOWN and given.omitted:
+        limit = "the search reached its limit: give it more --time or --memory, or write each value only once"
+        return replace(unknown, reason=unknown.reason.replace(given.omitted, limit))
     return unknown
 
 

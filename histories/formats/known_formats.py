@@ -69,6 +69,8 @@ def is_complete(history: History, data: bytes) -> bool:
             return False
     if reading.format in ("events", "elle") and _may_have_answers_in_errors(columns):
         return False
+    if reading.format != "paired" and _has_keys_in_maps(columns):
+        return False
     unused = [each for each in reading.fields["none"] if each not in _OF_CLIENTS or reading.format == "paired"]
     read_inputs = {} if reading.format == "jepsen" else _read_inputs(columns)
     if not unused and not read_inputs:
@@ -77,6 +79,12 @@ def is_complete(history: History, data: bytes) -> bool:
     from .inference.guesses import needs_inference
 
     return not needs_inference(Glance(data, reading.format, columns, unused, read_inputs), reading.records)
+
+
+def _has_keys_in_maps(columns: Columns) -> bool:
+    """Whether reads ask with a map, such as `{:key "x"}`. It is a part of the record then, and no value."""
+    inputs = (each for found in _inputs(columns, ("read", "get")).values() for each in found)
+    return any(type(each) is tuple and each and not _are_parts(each, "read") for each in inputs)
 
 
 def _may_have_answers_in_errors(columns: Columns) -> bool:

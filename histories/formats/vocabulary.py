@@ -20,9 +20,10 @@ CONNECT_ERROR: Final = "connect-error"
 OPERATIONS: Final = {
     "read": "r rd smembers members elements load fetch query lookup select retrieve balances getbalances readbalances",
     "write": "w wr set store update upsert overwrite",
-    "delete": "del remove erase evict unset deleteobject",
+    "delete": "del hdel remove erase evict unset deleteobject",
     "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg setifequal conditionalput",
-    "create": "setnx putifabsent setifabsent putifnotexists setifnotexists createifabsent createonly putifnonematch",
+    "create": "setnx hsetnx putifabsent setifabsent putifnotexists setifnotexists createifabsent "
+    "createonly putifnonematch",
     "put-if": "putif putifmatch",
     "delete-if": "deleteif deleteifmatch",
     "exchange": "getset getandset getandput xchg",
@@ -44,6 +45,9 @@ OPERATIONS: Final = {
 
 VAGUE: Final = {"read": words("snapshot audit current total value list"), "write": words("assign save")}
 """Names that are reads or writes only if the file has no others. Else they may be the work of an administrator."""
+
+OF_HASHES: Final = words("hget hset hsetnx hdel")
+"""The commands of Redis whose object is a field of a key."""
 
 TAKING: Final = words("dequeue pop take drain")
 READING: Final = TAKING | words("read get peek list scan size contains range generate")

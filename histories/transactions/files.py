@@ -41,6 +41,14 @@ def read(name: str, data: bytes, options: Options) -> History | None:
     return _read(name, data, options) if _may_have_transactions(begin) else None
 
 
+def refuse_log_without_results(name: str, data: bytes) -> None:
+    """Raises HistoryError for the log of PostgreSQL or MariaDB, or SQLAlchemy's `echo`, which no option can mend."""
+    of_postgres = rb'(?:LOG:  |,LOG,\d+,"|"message": ?")(?:duration: [\d.]+ ms +)?(?:statement|execute [^:\n]+): '
+    if re.search(of_postgres + rb"|sqlalchemy\.engine\.\w|\d Query\t", data[:BEGINNING]):
+        advice = "record each statement in the client, with its session, its rows or count, its error and its times"
+        raise HistoryError(f"this log has no results: {advice}", name) from None
+
+
 def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], History] | None:
     """The function that reads a file which lists transactions by session, if it begins like one."""
     if name.lower().endswith(".bincode"):

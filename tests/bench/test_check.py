@@ -119,7 +119,7 @@ def test_a_level_without_real_time_needs_no_times() -> None:
 
 
 def test_files_of_clients_are_no_histories_each(capsys: pytest.CaptureFixture[str]) -> None:
-    alone = '{"client": %d, "op": "write", "value": 1, "start": 1, "end": 2}'
+    alone = '{"client": %d, "op": "cas", "in": [5, 6], "out": false, "start": 1, "end": 2}'
     assert check(*(write(f"g/client-{number}.jsonl", alone % number) for number in range(2))) == 2
     assert check(*(write(f"f/client-{number}.jsonl", f"{alone % 0}\n{alone % 1}") for number in range(3))) == 0
     assert "f/client-0.jsonl and 2 more files are named after clients, and were judged alone" in capsys.readouterr().err
@@ -258,7 +258,8 @@ def test_nobody_waits_for_what_a_valid_history_does_not_need() -> None:
 
 
 def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
-    write("h.jsonl", '{"client": 0, "op": "write", "in": 3, "call": 1, "return": 2}\n')
+    read = '{"client": 0, "op": "read", "out": 3, "call": 3, "return": 4}\n'
+    write("h.jsonl", '{"client": 0, "op": "write", "in": 3, "call": 1, "return": 2}\n' + read)
     command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "check", "h.jsonl"]
     loaded = subprocess.run(command, capture_output=True, text=True, check=True).stderr
     assert "formats.excerpts" not in loaded

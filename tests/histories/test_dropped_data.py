@@ -225,8 +225,8 @@ def test_options_for_several_files_must_change_one(tmp_path: Path, check):
 
 
 def test_an_error_beside_a_type_gets_the_given_meaning(check):
-    rows = [*events(records("client,op,value 0,write,4 1,cas,-"))]
-    rows[2:] = [rows[2] | {"value": [4, 5]}, rows[3] | {"value": [4, 5], "type": "fail", "error": "Mismatch"}]
+    rows = [*events(records("client,op,value 0,write,4 1,cas,- 0,read,4"))]
+    rows[2:4] = [rows[2] | {"value": [4, 5]}, rows[3] | {"value": [4, 5], "type": "fail", "error": "Mismatch"}]
     assert (check(rows)[0], check(rows, "--answers cas:Mismatch=false")[0]) == (0, 1)
 
 

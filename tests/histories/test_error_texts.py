@@ -101,7 +101,9 @@ def test_many_errors_are_one_question(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("type_", ["fail", "info"])
-@pytest.mark.parametrize(("error", "grade"), [("NoSuchKey", "unknown"), ("ZorbError", "unknown"), ("timeout", "valid")])
+@pytest.mark.parametrize(
+    ("error", "grade"), [("NoSuchKey", "unknown"), ("ZorbError", "unknown"), ("timeout", "vacuous")]
+)
 def test_errors_of_events(type_: str, error: str, grade: str, tmp_path: Path) -> None:
     put, get = {"f": "write", "value": 1}, {"f": "read", "value": None}
     events = [put, put | {"type": "ok"}, get, get | {"type": type_, "error": error}]

@@ -172,7 +172,7 @@ def test_what_is_built_by_hand_is_checked_like_what_is_loaded() -> None:
     assert repr(history.operations[0].key) == "1"
     assert history.by_key().keys() == {1}
     assert check(history).validity == "invalid"
-    assert check(made([written])).validity == "valid"
+    assert check(made([written])).grade == "vacuous"
     refused = replace(written, outcome="fail")
     for nothing in (made(), made([refused])):
         assert check(nothing, register()).validity == "unknown"

@@ -27,7 +27,7 @@ def test_a_loaded_history_gets_the_verdict_of_its_file(name, tmp_path, monkeypat
     _, _, grade, operations, explanation = outcome(name, SAMPLES[name])
     history = splitbrain.load(name)
     verdict = splitbrain.check(history)
-    assert (verdict.validity, len(history), verdict.explain().splitlines()) == (grade, operations, explanation)
+    assert (verdict.grade, len(history), verdict.explain().splitlines()) == (grade, operations, explanation)
 
 
 @pytest.mark.parametrize("name", ["lists.jsonl", "registers.edn", "plume.txt"])

@@ -13,8 +13,8 @@ import pytest
 @pytest.mark.parametrize("name", mutated_files.SAMPLES)
 def test_each_sample_is_judged(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    code, error, *_ = mutated_files.outcome(name, mutated_files.SAMPLES[name])
-    assert (code in (0, 1), error) == (True, "")
+    _, error, grade, *_ = mutated_files.outcome(name, mutated_files.SAMPLES[name])
+    assert (grade in ("valid", "invalid", "vacuous"), error) == (True, "")
 
 
 def outcomes(kernel, count):

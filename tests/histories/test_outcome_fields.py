@@ -108,13 +108,21 @@ WRITTEN: Final = [op("write", 1, value=1), op("write", 3, value=2)]
             id="a status that nobody knows",
         ),
         pytest.param([op("put", 1, value=1), op("get", 5, out="", error="ErrNoKey")], 1, id="not found is an answer"),
-        pytest.param([op("write", 1, value=1), op("read", 5, out="Error: connection reset")], 0, id="an excuse"),
+        pytest.param(
+            [op("write", 1, value=1), op("read", 5, out="Error: connection reset"), op("read", 7, out=1)],
+            0,
+            id="an excuse",
+        ),
         pytest.param([op("write", 1, value="timeout"), op("read", 5, out="timeout")], 0, id="no excuse"),
         pytest.param([op("LOCK", 1, out=True), op("LOCK", 3, 1, out=False), op("UNLOCK", 5, out=True)], 0, id="tried"),
         pytest.param([op("lock", 1, out=True), op("lock", 3, 1, out=True)], 1, id="two owners"),
         pytest.param([op("INCR", 1, out=1), op("INCR", 3, out=1)], 1, id="a lost increment"),
         pytest.param([op("write", 1, value=1), op("CompareAndSwap", 3, expected=2, new=3, ok=True)], 1, id="swapped"),
-        pytest.param([op("write", 1, value=1), op("CompareAndSwap", 3, expected=2, new=3, ok=False)], 0, id="did not"),
+        pytest.param(
+            [op("write", 1, value=1), op("CompareAndSwap", 3, expected=2, new=3, ok=False), op("read", 5, value=1)],
+            0,
+            id="did not",
+        ),
         pytest.param([op("write", 0.5, value=1), op("write", 2, value=2), op("read", 4, value=1)], 1, id="floats"),
         pytest.param(
             [{"client": 0, "op": "write", "value": value, "start": at, "latency": 2} for at, value in ((1, 1), (5, 2))]
@@ -209,4 +217,4 @@ def test_a_compare_and_set_that_may_have_no_answer(tmp_path: Path, capsys: pytes
         rows = [op("write", 1, value=1), swap, op("read", 5, value=2)]
         assert judged(tmp_path, rows, "--fields", "swapped=ok") == code
     assert judged(tmp_path, rows) == 2
-    assert "It depends on what `false` means for cas" in capsys.readouterr().out
+    assert "It depends on what false in `ok` tells" in capsys.readouterr().out

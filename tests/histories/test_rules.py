@@ -17,13 +17,14 @@ import pytest
 from splitbrain import HistoryError
 from splitbrain.histories.formats import inference
 from splitbrain.histories.formats.rows.plain import NATIVE
-from splitbrain.histories.reading import command_line, parse
+from splitbrain.histories.reading import OWN_MODEL, command_line, parse
 from splitbrain.histories.store import load_with
 
 EXAMPLES = Path(__file__).with_name("rules")
 EFFECTS = EXAMPLES / "effects.txt"
 
 OPTIONS = {
+    "sample/whole_for_own_model": {OWN_MODEL: ""},
     "answers/named_by_the_user": parse(answers="99=null"),
     "outcomes/false_is_the_answer": parse(fields="swapped=ok"),
 }
@@ -60,8 +61,9 @@ def all_rules() -> list[Rule]:
 
 def reading_of(example: Path, name: str) -> list[str]:
     """The options and the questions with which the file is read, or the reason why it is refused."""
+    options_given = {OWN_MODEL: ""} if name.startswith("own_operations/") else OPTIONS.get(name, {})
     try:
-        reading = load_with(example, None, OPTIONS.get(name, {})).reading
+        reading = load_with(example, None, options_given).reading
     except HistoryError as error:
         return [f"refused: {error.reason.partition(':')[0]}"]
     assert reading

@@ -49,9 +49,10 @@ def test_deletes_of_a_dictionary_pass_until_one_answer_is_changed(
 
 def test_the_user_says_what_the_answers_of_deletes_tell(tmp_path: Path) -> None:
     put, found, absent = {"op": "put", "value": 5}, {"op": "delete", "result": True}, {"op": "delete", "result": False}
-    assert grade(tmp_path, put, found, found) == "valid"  # many stores answer true whatever was there
+    assert grade(tmp_path, put, found, found) == "asks"
+    assert grade(tmp_path, put, found, found, answers="delete:<all>=count") == "invalid"
     assert grade(tmp_path, put, absent) == "asks"
-    assert grade(tmp_path, put, absent, answers="delete:false=ok") == "valid"
+    assert grade(tmp_path, put, absent, {"op": "get"}, answers="delete:false=ok") == "valid"
     assert grade(tmp_path, put, absent, answers="delete:false=false") == "invalid"
     assert grade(tmp_path, put, found, found, absent, answers="delete:false=false") == "valid"
     assert grade(tmp_path, put, found, found, absent, answers="delete:false=false,delete:<all>=true") == "invalid"

@@ -15,7 +15,7 @@ from ...column_functions import distinct, kinds, picked, rows_with
 from ...columns import NEVER, OUTCOMES, Columns
 from ...history import History
 from ...operation import Value, is_of_lock
-from ...reading import ALL, ECHO, MEANINGS, Reading
+from ...reading import ALL, COUNT, ECHO, MEANINGS, Reading
 from ...value import ATOMS, to_value
 from ..rows.numbering import combinations, recoded
 from ..vocabulary import COMPARING, CONDITIONAL, COUNTING, READING
@@ -156,7 +156,7 @@ def with_meanings(reading: Reading, history: History) -> History:
                 outcomes[each] = meaning, number(None if values[each] is None else str(values[each]))
             elif meaning == "decoded":
                 outputs[each] = number(answers.decoded(values[each]))
-            elif meaning not in ("value", "previous"):
+            elif meaning not in ("value", "previous", COUNT):
                 outputs[each] = done if meaning == "ok" else 0 if meaning in MEANINGS else number(_value(meaning))
         echoes, tells_old_text = words.get(ECHO) == "ok", words.get(ALL) == "previous"
         for row in answers.rows(f):

@@ -8,13 +8,14 @@ from typing import Any, Final
 from splitbrain.errors import HistoryError
 
 from ...history import History
-from ...reading import ALL, ECHO, Doubt, word
+from ...reading import ALL, ECHO, Doubt, field_option, word
 from ..application.answers import Answers
 from ..jepsen.kafka_steps import are_kafka_steps
 from ..vocabulary import CHANGING, COMPARING, COUNTING, READING, WRITING, is_blank, known_meaning
 from .change_answers import meanings_for_change
+from .counts import counts_in_answers
 from .deletes import ask_about_deletes
-from .draft import Draft
+from .draft import UNUSED_ARGUMENT, Draft
 from .kinds import rename_by_answers, rename_by_company
 from .read_answers import meanings_for_read
 from .signs import types
@@ -116,7 +117,7 @@ def _mentions_written(survey: Survey, answer: Any) -> bool:
 
 
 def _length_after_append(survey: Survey, f: str) -> None:
-    """`append "ab" → 2` answers the new length, as in Redis."""
+    """`append "ab" → 0` answers a number, which cannot be the new text."""
     if survey.names[f] == "append" and types(survey.said[f]) & {int, str} == {int} and not survey.are_numbers:
         survey.decide(f, ALL, ["ok"], anywhere=False)
 
@@ -133,7 +134,7 @@ def _text_before_append(survey: Survey, f: str) -> None:
             survey.said[f] -= {"", *(said for _, said in pairs)}
 
 
-WHOLE_OPERATION_RULES: Final = (_echoes, _other_spelling, _length_after_append, _text_before_append)
+WHOLE_OPERATION_RULES: Final = (counts_in_answers, _echoes, _other_spelling, _length_after_append, _text_before_append)
 """Rules about all answers of one operation."""
 
 
@@ -215,5 +216,23 @@ def _input_for_nothing(survey: Survey, f: str) -> None:
             survey.decide(f, word(value), ["null"])
 
 
-INPUT_RULES: Final = (_input_for_nothing,)
+def _unused_arguments(survey: Survey, f: str) -> None:
+    """`get in=a` and `get in=b` may ask for different things. The model has no use for the input."""
+    draft, columns = survey.draft, survey.columns
+    takes_none = survey.names[f] in ("read", "get", "dequeue", "pop", "delete") and "transfer" not in survey.kinds
+    if not takes_none or not draft.having("input") or draft.is_given("input") or draft.format != "records":
+        return
+    rows = zip(
+        *(map(survey.values.__getitem__, survey.of(f, it)) for it in (columns.input, columns.key, columns.output)),
+        strict=True,
+    )
+    found = {
+        given for given, *others in rows if not is_blank(given) and type(given) is not tuple and given not in others
+    }
+    if len(found) > 1:
+        choices = {"nothing that matters": field_option("input", *draft.having("input"))}
+        draft.ask(f"what the input of {f} is", choices, UNUSED_ARGUMENT)
+
+
+INPUT_RULES: Final = (_input_for_nothing, _unused_arguments)
 """Rules about inputs, which use the words that answers have shown."""

@@ -5,7 +5,8 @@ from typing import Any, Final
 from ...reading import field_option
 from ..application.cells import PARTS
 from ..field_names import LISTS
-from ..vocabulary import COUNTING, READING, WRITING
+from ..vocabulary import COUNTING, OF_HASHES, READING, WRITING, stems
+from .draft import UNUSED_ARGUMENT
 from .glance import Glance
 from .sample import Field, Sample
 from .signs import types
@@ -24,10 +25,16 @@ def list_of_arguments(sample: Sample) -> None:
     if sample.draft.is_given("input") or sample.draft.is_given("value") or not sample.present <= _ARGUMENTS.keys():
         return
     for field in [each for each in sample.free() if _may_be_arguments(sample, each)]:
-        for keys in (0, 1):
+        are_hashes = all(stems(f)[0] in OF_HASHES for f in sample.functions)
+        for keys in (0, 1, 2) if are_hashes else (0, 1):
             if _have_lengths(sample, field, keys):
                 _split(sample, field, keys)
                 return
+        keys = are_hashes + (not _other_keys(sample, field))
+        if field.stem in LISTS and _have_more(sample, field, keys):
+            _split(sample, field, keys)
+            _ask_about_the_rest(sample, field, keys)
+            return
 
 
 def guess_keys_in_arguments(glance: Glance) -> bool:
@@ -57,18 +64,49 @@ def _have_lengths(sample: Sample, field: Field, keys: int) -> bool:
     return all(_fits(_listed(field, cell, kind) if may_lack else cell, kind, keys) for cell, kind in cells)
 
 
+def _have_more(sample: Sample, field: Field, keys: int) -> bool:
+    """Whether each list begins with the keys and the arguments, as `["lock", "w1", "NX"]` does, and is no value."""
+    are_read = any(field.inputs(WRITING) & each.answers(READING) for each in sample.free())
+    cells = zip(field.asked, sample.kinds, strict=True)
+    return not are_read and all(
+        type(cell or ()) is tuple and len(cell or ()) >= keys + min(_ARGUMENTS[kind]) for cell, kind in cells
+    )
+
+
+def _ask_about_the_rest(sample: Sample, field: Field, keys: int) -> None:
+    """`NX` is a known condition. Any other further argument, such as `PX 30000`, may change what is allowed."""
+    draft, rest = sample.draft, dict[str, set[str]]()
+    for cell, kind in zip(field.asked, sample.kinds, strict=True):
+        for place in range(keys + max(_ARGUMENTS[kind]), len(cell or ())):
+            rest.setdefault(f"{field.name}.{place}", set()).add(str(cell[place]))
+    flags = [name for name, said in rest.items() if {*map(str.lower, said)} == {"nx"}]
+    draft.give("ifabsent", *draft.free(flags))
+    if others := [name for name in sorted(rest) if name not in draft.having("ifabsent", "ifmatch", "none")]:
+        draft.give("none", *others)
+        subject = f"what `{min(rest[others[0]])}` in `{field.name}` is"
+        draft.ask(subject, {"nothing that matters": field_option("none", *others)}, UNUSED_ARGUMENT)
+
+
+def _other_keys(sample: Sample, field: Field) -> list[str]:
+    """The field called `key`, unless the lists begin with the same key."""
+    firsts = [*map(str, sample.field(f"{field.name}.0").asked)]
+    keys = (*sample.free("key"), *map(sample.field, sample.draft.having("key")))
+    return [each.name for each in keys if each.stem in ("key", "k") and [*map(str, each.asked)] != firsts][:1]
+
+
 def _split(sample: Sample, field: Field, keys: int) -> None:
     """Take the elements of a list for the key and the inputs."""
-    draft, (first, second, third) = sample.draft, (f"{field.name}.{place}" for place in range(3))
+    draft, (first, second) = sample.draft, (f"{field.name}.{keys + place}" for place in range(2))
     if not keys and sample.present <= COUNTING and all(field.asked):
         draft.ask(f"what `{first}` is", {f"the {each}": field_option(each, first) for each in ("input", "key")})
-    draft.give("key", *[first] * keys)
-    draft.give("input", second if keys else first)
+    if keys:
+        draft.give("key", *_other_keys(sample, field), *(f"{field.name}.{place}" for place in range(keys)))
+    draft.give("input", first)
     sample.leaves = [each for each in sample.leaves if each != field.name]
     if field.answers(READING) - field.inputs(READING):
         draft.give("output", field.name)
-    if any(len(each) == 2 + keys for each in field.inputs(PARTS)):
-        draft.choose("", [{"expected": second if keys else first, "new": third if keys else second}])
+    if any(len(each) >= 2 + keys for each in field.inputs(PARTS)):
+        draft.choose("", [{"expected": first, "new": second}])
 
 
 def _fits(arguments: Any, kind: str, keys: int) -> bool:

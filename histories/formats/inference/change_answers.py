@@ -72,6 +72,8 @@ def _silent_cas(answer: _ChangeAnswer) -> Meanings:
     """`cas → null` has swapped if its outcome is ok and no other cas answers true. Else it may mean anything."""
     if answer.kind != "cas":
         return None
+    if answer.survey.draft.having("swapped") and answer.said == {None, True}:  # the recorder leaves out false
+        return ["info", "false"]
     return ["ok"] if answer.survey.has_outcomes and not answer.others_confirm else ["info", "ok", "false"]
 
 

@@ -1,9 +1,14 @@
 """A reading while it is inferred: the user's options, the decisions so far, and the open questions."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
 
 from ...reading import ALL, ECHO, MEANINGS, OWN, OWN_MODEL, Doubt, Options, Question, Reading, word
 from ..vocabulary import READING, VAGUE, WRITING, known_meaning, operation
+
+UNUSED_ARGUMENT: Final = Doubt(
+    "an argument that matters", "no bundled model has it: judge the file by your own, with --model module:NAME"
+)
 
 
 class Draft:
@@ -128,5 +133,7 @@ class Draft:
         key, subject = (f"{word(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
         of_all = f"what {f} answers" if "previous" in meanings else f"how the answers of {f} are spelled"
         subject = {ALL: of_all, ECHO: f"why {f} answers its input"}.get(said, subject)
-        self.ask(subject, {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}, doubt)
+        choices = {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}
+        only_excuses = [*meanings] == ["false", "info"] and not doubt  # an unknown outcome allows a refusal too
+        self.questions.setdefault(subject, Question(subject, choices, doubt, only_excuses))
         return meanings[0]

@@ -6,7 +6,7 @@ from typing import Final
 from ...reading import Doubt, field_option
 from ..application.urls import Url, holds_urls, objects_in, parse
 from ..field_names import CIRCUMSTANCES, HARMLESS, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, TAGS, stem
-from ..vocabulary import CHANGING, words
+from ..vocabulary import CHANGING, OF_HASHES, stems, words
 from .intervals import overlap
 from .sample import Field, Sample
 from .signs import types
@@ -101,6 +101,12 @@ def _space_of_keys(sample: Sample) -> None:
             draft.fields["key"] = (field.name, *(draft.having("key") or things[:1]))
 
 
+def _field_of_a_hash(sample: Sample) -> None:
+    """`HSET key=u1 field=a` and `HSET key=u1 field=b` are two objects."""
+    if all(stems(f)[0] in OF_HASHES for f in sample.functions) and not sample.draft.is_for_own_model:
+        sample.give("key", [each for each in sample.free() if each.stem in ("hash", "field")])
+
+
 def _machine_of_clients(sample: Sample) -> None:
     """`pod=a thread=1` and `pod=b thread=1` are two clients. A `host` may also be the server."""
     draft = sample.draft
@@ -128,6 +134,7 @@ RULES: Final = (
     _key_in_the_name_of_the_operation,
     _unexplained_parts_of_urls,
     _space_of_keys,
+    _field_of_a_hash,
     _machine_of_clients,
     _named_server,
 )

@@ -1,6 +1,8 @@
 """Infers whether records are events or whole operations: first by known names, then by their values alone."""
 
+import re
 from collections.abc import Sequence
+from typing import Final
 
 from splitbrain.errors import HistoryError, NoTimesError
 
@@ -12,6 +14,9 @@ from ..vocabulary import UNITS, normal
 from .draft import Draft
 from .events import SAMPLE, Events
 from .function_field import infer_function_field
+
+_TIMES: Final = frozenset(("time", "call", "return", "duration"))
+_WRITE_TIMES: Final = "write numbers, or dates as in 2024-05-31T12:00:00.5Z"
 
 
 def infer_layout(draft: Draft, table: Table) -> None:
@@ -29,8 +34,10 @@ def infer_layout(draft: Draft, table: Table) -> None:
     are_events = bool(draft.having("type")) and not is_whole
     for by_name in (True, False):
         if not are_events and search.interval(rows, by_name=by_name):
+            require_readable_times(draft, table)
             return
         if not is_whole and search.events(f, by_word=by_name):
+            require_readable_times(draft, table)
             return
     if draft.is_given("call") and not draft.having("call", "return", "duration", "type"):
         return  # `--fields call=` says that the lines are the order
@@ -38,6 +45,23 @@ def infer_layout(draft: Draft, table: Table) -> None:
         _blame_times(table, field, rows)
     error = search.missing("when operations began and ended", "call=NAME,return=NAME, or for events type=NAME")
     raise NoTimesError(error.reason, error.path)
+
+
+def require_readable_times(draft: Draft, table: Table) -> None:
+    """Raises `HistoryError` if times are lacking, and a field such as `started_at` has some that cannot be read.
+
+    Events have the order of their lines, and a single clock orders nothing. These only get a warning.
+    """
+    found = draft.having("time") if draft.invocations else draft.having("call", "return", "duration")[1:]
+    names = [each for each in draft.free(table.raw) if suggested(each) and suggested(each).keys() <= _TIMES]
+    for field in () if found else names:
+        cells = enumerate(table.column(field)[:SAMPLE])
+        for row, cell in ((row, cell) for row, cell in cells if re.search(r"\d", str(cell)) and not is_time(cell)):
+            why = f"`{field}` is {cell!r}, which is no time that is known"
+            if not draft.invocations and len(names) + len(draft.having(*_TIMES)) > 1:
+                raise table.blame(row, f"{why}: {_WRITE_TIMES}, or say --fields none={field}")
+            table.source.warnings.append(f"{why}, so the lines give the order")
+            break
 
 
 def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
@@ -48,7 +72,7 @@ def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
     for row, cell in cells.items():
         if cell and not is_time(cell):
             why = f"`{field}` is {cell!r}, which is no time that is known"
-            raise table.blame(row, f"{why}: write numbers, or dates as in 2024-05-31T12:00:00.5Z")
+            raise table.blame(row, f"{why}: {_WRITE_TIMES}")
     empty = [row for row, cell in cells.items() if cell is None]
     if 0 < 2 * len(empty) < len(rows):
         raise table.blame(empty[0], f"`{field}` is empty: write the time at which the operation began")

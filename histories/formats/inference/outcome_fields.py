@@ -2,12 +2,14 @@
 
 from typing import Final
 
+from ...reading import Question, field_option
 from ..application.cells import failure_in
 from ..field_names import BY_PART, named, suggested
 from ..vocabulary import CHANGING, READING, REFUSABLE, known_meaning
 from .rules import first
 from .sample import Field, Sample
 from .signs import types
+from .survey import TESTING
 from .unnamed_outcomes import is_surely_outcome
 
 _VAGUE: Final = ("state", "type", "kind", "event", "msg", "message", "op", "action")
@@ -17,6 +19,7 @@ _HTTP: Final = frozenset((200, 201, 204, 304, 404, 409, 412, 500, 503, 504))
 def infer_outcome_fields(sample: Sample) -> None:
     """`status=ok`: give the meanings `found`, `swapped`, `unknown`, `outcome`, `error` and `remark`."""
     draft = sample.draft
+    sample.give("swapped", [each for each in sample.free("outcome") if _omits_refusals(sample, each)][:1])
     for meaning in ("found", "swapped", "unknown"):
         _give_flag(sample, meaning)
     for field in dict.fromkeys((*sample.free("outcome"), *(each for each in sample.free() if each.stem == "type"))):
@@ -28,8 +31,35 @@ def infer_outcome_fields(sample: Sample) -> None:
     sample.give("remark", (f for f in remarks if len({not failure_in(v) for v in sample.table.column(f.name)}) > 1))
 
 
+def refusals_in_a_flag(sample: Sample) -> None:
+    """`cas ok=false` without an error may have found another value, which is an answer that can be wrong."""
+    draft, flag = sample.draft, sample.having("outcome")
+    rows = zip(sample.kinds, flag.answered, sample.having("error", "unknown", "output").answered, strict=True)
+    refused = {kind for kind, said, more in rows if said is False and more is None}
+    if (
+        refused & TESTING
+        and not refused & {"write", "put"}
+        and not draft.having("swapped")
+        and not draft.is_given("outcome")
+    ):
+        subject = f"what false in `{flag.name}` tells"
+        choices = {
+            "a failure": field_option("swapped"),
+            "the condition did not hold": field_option("swapped", flag.name),
+        }
+        if not draft.is_given("swapped"):
+            draft.questions[subject] = Question(subject, choices, only_adds=True)
+
+
+def _omits_refusals(sample: Sample, field: Field) -> bool:
+    """Whether only conditional writes have the flag, and only if it is true. etcd's JSON and Go leave out false."""
+    is_true = types(field.answers()) == {bool} and field.answers() == {True} and not field.suggests("output")
+    return is_true and None in field.of(TESTING, answered=True) and not field.answers(sample.present - TESTING)
+
+
 def _give_flag(sample: Sample, meaning: str) -> None:
     given = named("outcome", sample.draft.having(meaning))  # `found=ok` still says whether writes were done
+    given = [field for field in given if not _omits_refusals(sample, sample.field(field))]
     sample.draft.give("outcome", *(field for field in given if "output" not in suggested(field)))
     flags = [each for each in sample.free(meaning) if each.answers() and each.answers() <= {False, True}]
     flags = [each for each in flags if meaning != "unknown" or bool in types(each.answers())]

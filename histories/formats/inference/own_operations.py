@@ -9,7 +9,7 @@ from ..application.answers import Answers
 from ..application.cells import PARTS
 from ..error_texts import is_lost
 from ..field_names import HARMLESS
-from ..vocabulary import known_meaning
+from ..vocabulary import known_meaning, words
 from .accounting import account_for_the_rest
 from .draft import Draft
 from .identities import infer_identities
@@ -18,6 +18,8 @@ from .qualifiers import is_known
 from .sample import Field, Sample
 from .signs import types
 
+_ARGUMENTS: Final = words("ttl size len length revision etag")
+"""Names that say nothing to a bundled model, but may to another."""
 _FURTHER: Final = Doubt(
     "an argument or an answer", "record all arguments in one field and the whole answer in another, as lists or objects"
 )
@@ -105,17 +107,22 @@ def _other_fields(sample: Sample) -> None:
     for field in sample.free():
         users = _users(sample, field)
         is_everywhere = users == {*sample.functions}
-        is_remark = is_known(field) and (is_everywhere or field.stem in HARMLESS - {"ttl", "revision", "etag"})
+        is_remark = is_known(field) and (is_everywhere or field.stem in HARMLESS) and field.stem not in _ARGUMENTS
         if not users or is_remark:
             continue
         meanings = _open_meanings(sample, users)
-        is_argument = not is_everywhere or len(users) == 1 or field.suggests("input", "output", "value")
+        is_argument = not is_everywhere or len(users) == 1 or field.stem in _ARGUMENTS
+        is_argument |= field.suggests("input", "output", "value")
         if not meanings and not is_argument:
             continue
-        choices = {f"the {each}": field_option(each, *draft.having(each), field.name) for each in meanings}
-        choices["no meaning"] = field_option("none", field.name)
-        draft.ask(f"what `{field.name}` is", choices, None if meanings else _FURTHER)
-        sample.give(meanings[0] if meanings else "none", [field])
+        doubt = None if meanings else _FURTHER
+        meanings = ["none", *meanings] if is_everywhere and "output" in meanings else [*meanings, "none"]
+        choices = {
+            "no meaning" if each == "none" else f"the {each}": field_option(each, *draft.having(each), field.name)
+            for each in meanings
+        }
+        draft.ask(f"what `{field.name}` is", choices, doubt)
+        sample.give(meanings[0], [field])
 
 
 def _open_meanings(sample: Sample, users: set[str]) -> Sequence[str]:

@@ -37,7 +37,7 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
     changes = sample.present & CHANGING - _LOCKING
     own = field.inputs(changes) | (set() if sample.draft.invocations else field.answers(changes))
     others = field.inputs(sample.present - changes)
-    if not own - others or field.name == "logged":
+    if not own - others or field.name == "logged" or _names_requests(field, changes):
         return False
     writes = [
         each for each in zip(sample.having("key").of(changes), field.of(changes), strict=True) if each[1] is not None
@@ -47,6 +47,13 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
     if sample.present == changes:  # nothing to compare with
         return not is_known(field) and not changes.isdisjoint(("write", "put", "insert"))
     return not others or (field.is_only_of(changes) and not is_known(field))
+
+
+def _names_requests(field: Field, changes: set[str]) -> bool:
+    """Whether it is an id such as `request_id`. One that repeats may mark a retry, which a store does only once."""
+    is_named = field.suggests("id") or field.stem in ("traceid", "spanid", "idempotencykey", "msgid", "messageid")
+    ids = [each for each in field.of(changes) if each is not None]
+    return is_named and field.stem != "id" and len({*ids}) == len(ids)
 
 
 def guess_condition(glance: Glance) -> bool:

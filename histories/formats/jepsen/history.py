@@ -15,6 +15,7 @@ from splitbrain.errors import HistoryError
 
 from ...event import Completion, Event, Invocation
 from ...history import History
+from ...time_limit import in_time
 from ...value import to_value
 from ..known_formats import history_of, is_complete
 from ..notations import edn
@@ -30,7 +31,7 @@ _TYPES: Final = (":invoke", ":ok", ":fail", ":info")
 def read(path: str, data: bytes, is_constant: bool = True, *, for_own_model: bool = False) -> History | Table:
     """The history by the constant reading; the records if that does not explain them. Raises `HistoryError`."""
     source = Source(path, data)
-    maps = [*_maps(source)]
+    maps = [*in_time(_maps(source))]
     own = [each for _, each in maps if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
     unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _USED]
     if is_constant and all(map(_is_op, own)):

@@ -51,7 +51,7 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
 
 
 def with_own_keys(said: History) -> History:
-    """For a model of the user, all values stay, unless each is `[key value]` and some operation has `[key nil]` only."""
+    """For a user's model, all values stay, unless each is `[key value]` and some operation has `[key nil]` only."""
     inputs = [*combinations(said.columns, "f", "input")]
     if not all(_is_pair(value) for _, value in inputs):
         return said

@@ -10,6 +10,7 @@ import msgspec
 from splitbrain.errors import HistoryError
 
 from ...operation import Value
+from ...time_limit import in_time
 
 if TYPE_CHECKING:
     RawValue: TypeAlias = Value
@@ -41,7 +42,7 @@ class Source:
         A last line that is no JSON, as a kill in the middle of a write leaves it, is left out with a warning.
         """
         lines = self.data.rstrip(b"\r\n").split(b"\n")
-        for self.number, line in enumerate(lines[first - 1 :], first):
+        for self.number, line in enumerate(in_time(lines[first - 1 :]), first):
             try:
                 yield decode(line)
             except UNDECODABLE as error:

@@ -56,9 +56,15 @@ def notation_of(text: str) -> re.Pattern[str] | None:
     for line in lines[:LOOKED_AT]:
         if _OBJECT.search(line) or len(_PAIR.findall(line)) >= _FEWEST:
             is_table = line != first and any(first.count(each) == line.count(each) > 1 for each in "\t;|")
-            return None if is_table else LOGGED
+            return None if is_table or _is_header(first, line) else LOGGED
     begin = printed.BEGIN.search(text)
     return PRINTED if begin and not header_of(text[: begin.start()].rpartition("\n")[0]) else None
+
+
+def _is_header(first: str, row: str) -> bool:
+    """Whether the first line has only names, such as `session,sql,params`, and the row has a cell for each."""
+    names = re.fullmatch(r'"?[\w.]*"?([,;\t|])(?:"?[\w.]+"?\1)+"?[\w.]+"?\s*', first)
+    return names is not None and row.count(names[1]) >= first.count(names[1]) and not _OBJECT.match(row)
 
 
 def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Record]:
@@ -139,5 +145,5 @@ def _logged(words: str) -> Record:
 def _value(text: str) -> Any:
     if text[:1] not in ("'", '"'):
         return value_of(text)
-    inner = text[1:-1].replace('\\"', '"')
+    inner = printed.unquoted(text)
     return cell_of(inner) if inner[:1] in ("[", "{") else inner

@@ -20,6 +20,8 @@ _NAME: Final = r"""(?P<name>[A-Za-z_][\w-]*|:\w+(?=\s*=>)|'[\w .-]+'|\d+(?=:(?!\
 BEGIN: Final = re.compile(rf"""[\[({{]\s*(?!\d){_NAME}(?P<sign>=>|\|->|=(?!=)|:(?!:))""")
 """How a record begins, and the sign after its names. JSON has names in quotation marks, and EDN a colon before them."""
 
+_ESCAPED: Final = {"n": "\n", "r": "\r", "t": "\t"}
+
 _COLLECTIONS: Final = words("set frozenset list tuple deque array")
 """What Python calls lists that it prints with their names."""
 
@@ -69,7 +71,7 @@ def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
 def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     """The value that begins with the token, and the place after it."""
     if not token["open"]:
-        return token["text"][1:-1] if token["text"] else value_of(token["word"]), token.end()
+        return unquoted(token["text"]) if token["text"] else value_of(token["word"]), token.end()
     inner, kind = BEGIN.match(text, token.end() - 1), token["kind"]
     if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]` has no names
         inner, sign = None, "|->"
@@ -80,6 +82,11 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     if kind and (token["open"].endswith("(") or kind == "Optional") and not inner:  # a variant such as Some(3)
         return {kind: value[0] if isinstance(value, list) and len(value) == 1 else value}, at
     return ({kind: value} if kind and operation(kind) in OPERATIONS else value), at
+
+
+def unquoted(literal: str) -> str:
+    """The text between quotation marks, without the escapes that all these languages share."""
+    return re.sub(r"""\\([nrt\\'"])""", lambda found: _ESCAPED.get(found[1], found[1]), literal[1:-1])
 
 
 def with_literals(text: str) -> str:

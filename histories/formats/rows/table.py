@@ -6,6 +6,7 @@ from typing import Any, Final, TypeVar, cast
 
 from splitbrain.errors import HistoryError
 
+from ...time_limit import in_time, require_time
 from ...value import SCALARS
 from ..notations.forms import value_of
 from ..notations.lines import Source
@@ -22,7 +23,7 @@ class Table:
 
     def __init__(self, source: Source, records: Iterable[dict[str, Any]], format: str = "records") -> None:
         self.source, self.format = source, format
-        numbered = [(record, source.number) for record in records]
+        numbered = [(record, source.number) for record in in_time(records)]
         self.lines = [line for _, line in numbered]
         self.raw: dict[str, list[Any]] = {}
         self.types: dict[str, set[type]] = {}
@@ -44,6 +45,7 @@ class Table:
 
     def column(self, field: str, used: Collection[str] = ()) -> list[Any]:
         """The values of a field; `args.0` is the first of a list. A map is null if a field in it is `used`."""
+        require_time(len(self.lines))
         if field not in self.raw:
             outer, _, place = field.rpartition(".")
             lists = (each if type(each) is tuple else (each,) for each in self.column(outer))
@@ -98,4 +100,5 @@ class Table:
 
 def picked(column: Sequence[Any] | Mapping[int, Any], rows: Iterable[int | None]) -> list[Any]:
     """The values in these rows; null where there is no row."""
+    require_time(len(column))
     return [None if row is None else column[row] for row in rows]

@@ -1,5 +1,6 @@
 """Makes a statement of each request and its answer. The general reader pairs them, and reads their times."""
 
+import re
 from collections.abc import Iterator
 from functools import cache
 from typing import Any, Final
@@ -54,6 +55,10 @@ def first_field(draft: Draft, meaning: str) -> Any:
 def _why_unknown(text: object, record: Record) -> str:
     if text is None and "initial" in record:
         return "give the first values of a log of statements with --initial"
+    if re.match(r"(?i)\s*rollback\b.*\bto\b", str(text)):
+        return "a rollback to a savepoint is not read: leave it out of the log, with the statements that it undoes"
+    if re.match(r"(?i)\s*(?:savepoint|release)\s", str(text)):
+        return "savepoints are not read: if nothing is rolled back to one, say --f savepoint=none,release=none"
     known = "begin, commit, rollback, read, write, append, delete or scan, or none if it changes no row"
     return f"{str(text)[:40]!r} is no statement that is known: say with --f whether it is {known}"
 

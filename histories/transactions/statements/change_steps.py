@@ -27,6 +27,8 @@ from .statement import READ, WRITE
 from .table import PRESENT, Key, Row, Table
 
 UNEVEN_BATCH: Final = "the answer does not show what each set of parameters changed: record them one by one"
+_CONSTRAINT: Final = r"""(?:constraint failed: |constraint "|for key ')([\w.]+)"""
+"""The column or the index that an error of SQLite, PostgreSQL or MariaDB names."""
 _UNKNOWN_ROWS: Final = "the rows that this statement changed are not known: record those of `returning *`"
 
 
@@ -89,8 +91,16 @@ class Changes:
                 yield from ((READ, table.register(key, name), row[name]) for name in table.observed if name in row)
 
     def _is_duplicate_key(self, error: str) -> bool:
-        """Whether an insert was refused because of its key. In a wide table, another column may be unique too."""
-        is_of_key = len(self.table.columns) <= 2 or re.search(r"(?i)primary|_pkey", error)
+        """Whether an insert was refused because of its key. Another column may be unique too."""
+        table, named = self.table, re.search(_CONSTRAINT, error)
+        if named:
+            may_be_key = any(
+                re.search(rf"(?i)(?<![a-z])(?:pk|{re.escape(each)})(?![a-z])", named[1].removesuffix("_key"))
+                for each in table.key
+            )
+        else:
+            may_be_key = not table.has_second_key
+        is_of_key = (may_be_key and len(table.columns) <= 2) or re.search(r"(?i)primary|_pkey", error)
         return bool(is_of_key and re.search(DUPLICATE, error))
 
     def _no_change(self, execution: Execution) -> list[Any]:

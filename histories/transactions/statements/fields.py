@@ -15,7 +15,7 @@ from ...formats.field_names import (
 )
 from ...formats.inference.draft import Draft
 from ...formats.inference.events import SAMPLE, Events
-from ...formats.inference.layout import take_options
+from ...formats.inference.layout import require_readable_times, take_options
 from ...formats.inference.signs import invokes
 from ...formats.notations.records import BEGINNING
 from ...formats.vocabulary import BOUNDARIES, OPERATIONS, SCANNING, known_meaning, normal, operation
@@ -76,6 +76,7 @@ def draft_of(log: Log, options: Options) -> Draft:
     _give(log, draft, _OF_STATEMENTS)
     _find_times(log, draft)
     _give(log, draft, _OTHERS)
+    require_readable_times(draft, log.table)
     return draft
 
 

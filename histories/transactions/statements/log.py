@@ -19,6 +19,7 @@ from ...formats.notations.lines import Record, Source
 from ...formats.notations.records import BEGINNING, SIZE, Records, beginning, fields_of
 from ...formats.notations.variants import without_variants
 from ...formats.rows.table import Table
+from ...time_limit import in_time
 from ...value import SCALARS
 from . import sql
 from .statement import STEPS
@@ -68,7 +69,7 @@ def whole(path: str, data: bytes, first: Log) -> Log:
     source = Records(path, data)
     is_plain = is_edn(data) or _has_sql(first.records)  # the general reader would take `id = 1` for a field
     records, lines = [], []
-    for record in _as_written(source) if is_plain else source:
+    for record in in_time(_as_written(source) if is_plain else source):
         records.append(record)
         lines.append(source.number)
     return _log(path, records, lines, source.warnings)

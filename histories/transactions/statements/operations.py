@@ -1,6 +1,7 @@
 """Makes the operations of a history from the transactions of a log."""
 
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from typing import Any
 
 from msgspec import Struct
@@ -13,7 +14,7 @@ from ..session_files import request_of
 from ..step_lists import QUERIES
 from .questions import UNCOMMITTED_READS
 from .sessions import Transaction
-from .statement import READ, Statement
+from .statement import READ, WRITE, Statement
 from .uncommitted import reads_of
 
 
@@ -93,11 +94,27 @@ def _parts(transaction: Transaction, draft: Draft) -> Iterator[_Part]:
     if outcome == "ok":  # a refused insert has found a row
         steps = tuple(step for each in statements for step in _duplicate(each) or _steps(each, outcome))
     yield _Part(statements, steps, outcome, is_apart=outcome == "fail")
-    if reads:
+    if outcome == "fail" and _has_seen_conflict(statements):
+        before_writes = takewhile(_only_reads, (each for each in statements if each.outcome == "ok" and each.steps))
+        yield from (_Part((each,), each.steps, "ok") for each in before_writes)
+    elif reads:
         yield _Part(statements, reads, "ok", is_apart=outcome == "info")
     if outcome != "ok":
         written = {step[1] for step in done if step[0] not in QUERIES}
         yield from (_Part((e,), _duplicate(e), "ok", is_apart=True) for e in duplicates if e.duplicate not in written)
+
+
+def _has_seen_conflict(statements: Sequence[Statement]) -> bool:
+    """Whether the last step is a change that found no row, as in `update … where id = 1 and version = 4`.
+
+    With optimistic locking, the client rolls back because its reads are out of date. So each counts by itself.
+    """
+    last = next((each for each in reversed(statements) if each.steps), None)
+    return last is not None and last.kind in (WRITE, DELETE) and last.outcome == "ok" and _only_reads(last)
+
+
+def _only_reads(statement: Statement) -> bool:
+    return all(step[0] in QUERIES for step in statement.steps)
 
 
 def _steps(statement: Statement, outcome: Outcome) -> Sequence[Any]:

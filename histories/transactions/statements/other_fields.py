@@ -1,5 +1,6 @@
 """Accounts for the fields without a meaning. Each may be a time, an outcome, or a part of its statement."""
 
+import re
 from collections import Counter
 from collections.abc import Sequence
 from itertools import groupby
@@ -68,12 +69,17 @@ def _doubt_times(log: Log, draft: Draft, fields: Sequence[str]) -> None:
     """
     columns = {field: log.values(field) for field in fields if suggested(field).keys() <= _TIMES or _is_named(field)}
     pairs = [field for field, values in columns.items() if values and all(map(_is_interval, values[:100]))]
-    columns = {field: values for field, values in columns.items() if values and all(map(is_time, values[:100]))}
+    columns = {field: values for field, values in columns.items() if values and all(map(_may_be_time, values[:100]))}
     measured = [field for field, values in columns.items() if _is_named(field) or len({*values}) > 1]
     has_clock = any(_is_named(field) or _is_clock(columns[field]) for field in measured)
     if doubtful := pairs + (measured if has_clock and len(measured) > 1 else []):
         subject = f"the meaning of {' and '.join(f'`{field}`' for field in doubtful)}"
         draft.ask(subject, {"no meaning": field_option("none", *doubtful)}, _MEANS_TIMES)
+
+
+def _may_be_time(value: Any) -> bool:
+    """Whether it is a time, perhaps in a form that cannot be read, such as `4 Mar 2026 10:00:05`."""
+    return is_time(value) or (isinstance(value, str) and re.fullmatch(r".{0,30}\d:\d\d:\d\d.{0,25}", value) is not None)
 
 
 def _is_interval(value: Any) -> bool:
@@ -85,7 +91,7 @@ def _is_named(field: str) -> bool:
 
 
 def _is_clock(values: Sequence[Any]) -> bool:
-    if zone_of(values[0]) is not None or any(is_recent(values[0], unit) for unit in UNITS):
+    if not is_time(values[0]) or zone_of(values[0]) is not None or any(is_recent(values[0], unit) for unit in UNITS):
         return True
     return all(isinstance(each, int | float) for each in values) and values == sorted(values)
 

@@ -140,3 +140,9 @@ class Definition:
     """The columns that the engine changes by itself."""
     follows: frozenset[str]
     """The tables whose deletes change this one, as with `on delete cascade`."""
+    types: Mapping[str, str]
+    """The kind of each declared type: see `column_types.py`."""
+    has_second_key: bool
+    """Whether something beside the key must be unique."""
+    spelling: str
+    """The name of the table with its capitals."""

@@ -25,8 +25,12 @@ class YesOrNo(Struct, frozen=True):
         if said not in ("true", "false"):
             return None
         draft.used.add(self.name)
-        draft.outcomes.setdefault("", {})[self.name] = said
-        return said == "true"
+        return self.settle(draft, answer=said == "true")
+
+    def settle(self, draft: Draft, *, answer: bool) -> bool:
+        """Note an answer that is certain, so that the reading shows it."""
+        draft.outcomes.setdefault("", {})[self.name] = str(answer).lower()
+        return answer
 
     def ask(self, draft: Draft) -> bool:
         """The answer of the user. Without one it is the usual answer, and the draft notes the question."""
@@ -117,7 +121,15 @@ COMPUTED_IN_ORDER: Final = YesOrNo(
     usual=True,
     only_excuses=True,
 )
+BACKSLASH_ESCAPES: Final = YesOrNo(
+    "backslash-escapes",
+    "whether a backslash in a text escapes the next character",
+    yes="it does, as in MariaDB",
+    no="it is a character, as in PostgreSQL",
+    usual=False,
+)
+
 ALL: Final = (
     *(UNCOMMITTED_READS, ERRORS_ABORT, AUTOCOMMIT, AUTOCOMMIT_SESSIONS, SELECT_BEGINS, BEGIN_ENDS, BEGIN_COMMITS),
-    *(COUNTS_UNCHANGED, ROWS_FOUND, ROWS_REORDERED, COMPUTED_IN_ORDER),
+    *(COUNTS_UNCHANGED, ROWS_FOUND, ROWS_REORDERED, COMPUTED_IN_ORDER, BACKSLASH_ESCAPES),
 )

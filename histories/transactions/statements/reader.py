@@ -1,5 +1,6 @@
 """Reads a log of statements from end to end."""
 
+import re
 from functools import partial
 from typing import Final
 
@@ -11,16 +12,23 @@ from splitbrain.support.garbage_collection import without_collector
 from ...formats.inference.draft import Draft
 from ...formats.vocabulary import operation
 from ...history import History
-from ...reading import NO_OPTIONS, Options
+from ...reading import NO_OPTIONS, Doubt, Options
 from . import computed, fields, named_steps, questions, uncounted
 from .calls import first_field, statements_of
 from .log import Log, first_records, whole
 from .operations import operations_of
 from .other_fields import account_for_others
 from .sessions import transactions_of
-from .statement import BEGIN, COMMIT, ENDS, STEPS, Statement
+from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, STEPS, Statement
 
 _NO_ENDS: Final = "the file has no commits, so each transaction counts as committed at its last statement"
+_NO_BOUNDARIES: Final = "the file has no `begin` and no `commit`, so each statement counts as a transaction"
+_UNRECORDED: Final = Doubt("in transactions that the log lacks", "record each begin, commit and rollback too")
+_OF_TRANSACTIONS: Final = (
+    r"(?i)\bfor (?:no key |key )?(?:update|share)\b|in share mode|^\s*savepoint\b"
+    r"|could not serialize|serialization.?failure|deadlock|transaction is aborted|\b40001$"
+)
+"""Statements and errors that are rare outside of transactions."""
 _NO_TIMES: Final = "the file lacks the starts or ends of statements, so real time orders only those of one session"
 
 
@@ -56,7 +64,11 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     with without_collector():
         draft = _draft(log, options)
         statements, labels = statements_of(log, draft)
-        warnings = [*log.warnings, *account_for_others(log, draft, statements)]
+        warnings = [
+            *log.warnings,
+            *dict.fromkeys(log.table.source.warnings),
+            *account_for_others(log, draft, statements),
+        ]
         unjudged = _add_steps(statements, log, draft)
         transactions = transactions_of(statements, draft, log.path)
         uncounted.settle(transactions, draft, log.path)
@@ -64,6 +76,8 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
         operations, clients = operations_of(transactions, draft)
     if draft.having("txn") and not any(each.kind in (BEGIN, COMMIT) for each in statements):
         warnings.append(_NO_ENDS)
+    if not draft.having("txn"):
+        warnings += _doubt_autocommit(statements, draft, log.path)
     if labels.times == "none":
         warnings.append(_NO_TIMES)
     reading = draft.reading()
@@ -71,6 +85,18 @@ def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
     empty = History(warnings=(*warnings, *map(str, reading.questions)), coarse=True, labels=labels)
     history = empty.with_operations(operations).with_source(reading=reading, unjudged=unjudged)
     return history.with_reader(partial(_history, log, options)) if reading.questions else history
+
+
+def _doubt_autocommit(statements: list[Statement], draft: Draft, path: str) -> list[str]:
+    """The note for a log without `begin` and `commit`. Django's `execute_wrapper`, for example, sees neither."""
+    question = questions.AUTOCOMMIT
+    if any(each.kind in (BEGIN, *ENDS, AUTOCOMMIT_ON, AUTOCOMMIT_OFF) for each in statements) or question.given(draft):
+        return []
+    if question.given(draft) is False:
+        raise HistoryError(f"the log does not show where transactions end: {_UNRECORDED.advice}", path)
+    if any(re.search(_OF_TRANSACTIONS, text) for text in {f"{each.text} {each.error}" for each in statements}):
+        draft.ask(question.subject, {question.yes: {("answers", question.name): "true"}}, _UNRECORDED)
+    return [_NO_BOUNDARIES]
 
 
 def _add_steps(statements: list[Statement], log: Log, draft: Draft) -> str:

@@ -9,7 +9,17 @@ from splitbrain.errors import HistoryError
 from ...formats.inference.draft import Draft
 from ...reading import Doubt
 from ..predicates import NULL
-from .column_types import as_number, ascends, loosely, one_type, stored_forms
+from .column_types import (
+    OTHER,
+    as_number,
+    ascends,
+    is_printed_object,
+    is_structured,
+    loosely,
+    one_type,
+    stored_forms,
+    undeclared_kind,
+)
 from .execution import Execution
 from .query import SELECT, STAR, Formula, Query
 from .questions import ROWS_REORDERED
@@ -50,12 +60,14 @@ def unify_types(executions: Sequence[Execution]) -> None:
     columns = executions[0].table.columns
     places = [(group, *each) for query, group in groups.items() for each in _columns_of_constants(query, columns)]
     rows = [row for each in executions for row in each.rows or ()]
-    values = {name: [row[name] for row in rows if name in row] for name in columns}
+    returned = {name: [row[name] for row in rows if name in row] for name in columns}
+    given: dict[str, list[Any]] = defaultdict(list)
     for group, place, name in places:
-        values[name] += [each.constants[place] for each in group]
+        given[name] += [each.constants[place] for each in group]
     defaults = dict(executions[0].table.defaults)
     for name in columns:
-        if typed := one_type([*values[name], defaults.get(name, NULL)]):
+        kind = executions[0].table.types.get(name) or undeclared_kind(name, given[name], returned[name])
+        if typed := one_type([*returned[name], *given[name], defaults.get(name, NULL)], kind):
             for row in (each for each in (*rows, defaults) if name in each):
                 row[name] = typed(row[name])
             for group, place, _ in (each for each in places if each[2] == name):
@@ -66,19 +78,22 @@ def unify_types(executions: Sequence[Execution]) -> None:
 
 def require_same_spelling(executions: Sequence[Execution], blame: Blame) -> None:
     """Raises HistoryError for a value in a result that may be a written one, as the engine has stored it."""
-    if not executions[0].table.begins_empty:
-        return
+    table = executions[0].table
     has_fractions = any(float in map(type, each.constants) for each in executions)
-    types = (str, float, int) if has_fractions else (str, float)
+    types = (str, float, int) if has_fractions or OTHER in table.types.values() else (str, float)
     found = {(n, v): e for e in executions[::-1] for r in e.rows or () for n, v in r.items() if type(v) in types}
     if not found:
         return
     changes = (each for each in executions if each.query.verb != SELECT)
     rows = (row for each in changes for row in (each.inserted() if each.query.inserted else [each.assigned()]))
     written = {cell for row in rows for cell in row.items()}
-    alike = set() if written.issuperset(found) else {(n, form) for n, v in written for form in stored_forms(v)}
-    for (name, value), each in found.items():
-        if (name, value) not in written and (name, None) not in written and (name, loosely(value)) in alike:
+    strange = {cell: each for cell, each in found.items() if cell not in written and (cell[0], None) not in written}
+    alike = {(n, form) for n, v in written for form in stored_forms(v)} if strange else set()
+    printed = {name for name, value in written if is_printed_object(value)} if strange else set()
+    for (name, value), each in strange.items():
+        kind = table.types.get(name) or (OTHER if is_structured(value) else None)
+        may_be_written = (kind == OTHER and value != NULL) or (name, loosely(value)) in alike
+        if name in printed or (may_be_written and table.begins_empty):
             blame.statement = each.statement
             advice = "write the values of this column as the engine returns them"
             raise HistoryError(f"{value!r} in the column {name} may be another spelling of a written value: {advice}")
@@ -151,8 +166,10 @@ def _row(found: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
     row.pop("", None)
     if not _CELLS.issuperset(map(type, found)):
         row = {name: NULL if cell is None else cell for name, cell in row.items()}
-        if not _CELLS.issuperset(map(type, row.values())):
-            raise HistoryError("a cell of this result is a list or an object: use numbers and texts")
+        for name in (name for name, cell in row.items() if type(cell) not in _CELLS):
+            raise HistoryError(
+                f"a cell of this result is a list or an object: use numbers and texts in the column {name}"
+            )
     return row
 
 

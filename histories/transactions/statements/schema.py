@@ -28,6 +28,7 @@ def table_of(definition: Definition | None, executions: Sequence[Execution], bla
     if definition:
         key = definition.key or _undeclared_key(definition.columns, executions)
         table = Table(name, definition.columns, key, bool(definition.key), definition.defaults)
+        table.types, table.has_second_key = definition.types, definition.has_second_key
     else:
         columns = _Usage([*first], executions).columns()
         table = Table(name, columns, _undeclared_key(columns[:1], executions) if len(columns) == 1 else columns[:1])

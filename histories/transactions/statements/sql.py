@@ -93,10 +93,10 @@ def _kind_of_shape(shape: str) -> str | None:
 
 
 def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:
-    places = count()
+    places, is_format = count(), any(token[0] == "%" for token in tokens)
     for token in tokens:
         if token[0] not in "?$%:@":
-            yield constant_of(token)
+            yield constant_of(token.replace("%%", "%") if is_format else token)
         else:
             name = "" if token == "%s" else token[2:-2] if token[0] == "%" else token[1:]
             yield _parameter(parameters, token, name or str(next(places) + 1))

@@ -17,6 +17,7 @@ from splitbrain.errors import HistoryError
 from ...operation import Value
 from ..columns import DELETE
 from ..predicates import LITERAL, NULL, constant_of, literal_of
+from .column_types import NUMBER, OTHER, TEXT, TRUTH
 from .query import DEFAULT, INSERT, NULL_PLACE, SELECT, STAR, UPDATE, Definition, Formula, Opaque, Query, Term, Where
 from .sql import without_comments
 
@@ -114,7 +115,7 @@ def _refusal(why: str) -> HistoryError:
 
 
 def _query(tree: Any) -> Query:
-    table, *others = [*tree.find_all(exp.Table)] or [None]
+    table, *others = [each for each in tree.find_all(exp.Table) if not each.find_ancestor(exp.Lock)] or [None]
     if table is None or others or any(each is not tree for each in tree.find_all(exp.Select)):
         raise _refusal("it has a join or a subquery")
     for node in (tree, table):
@@ -325,7 +326,18 @@ def _definition(schema: Any) -> Definition:
         defaults,
         frozenset(name for name, column in columns.items() if column.find(*changing)),
         frozenset(_name(table) for each in cascades for table in each.find_all(exp.Table)),
+        {name: _kind_of_type(found) for name, column in columns.items() if (found := column.args.get("kind"))},
+        len({*map(_columns_of_key, keys)}) > 1,
+        schema.this.name,
     )
+
+
+def _kind_of_type(declared: exp.DataType) -> str:
+    if declared.is_type("boolean"):
+        return TRUTH
+    if declared.this in exp.DataType.NUMERIC_TYPES or "SERIAL" in declared.sql().upper():
+        return OTHER if re.match("BIT|.*MONEY", declared.sql()) else NUMBER
+    return TEXT if re.search("TEXT|CHAR", declared.this.name) else OTHER
 
 
 def _columns_of_key(key: Any) -> tuple[str, ...]:

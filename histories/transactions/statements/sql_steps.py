@@ -11,6 +11,7 @@ from splitbrain.errors import HistoryError
 
 from ...formats.inference.draft import Draft
 from ...operation import Value
+from ...time_limit import in_time
 from ..columns import DELETE, SCAN
 from ..predicates import NULL, literal_of
 from . import results, sql
@@ -19,6 +20,7 @@ from .calls import first_field
 from .change_steps import UNEVEN_BATCH, Changes
 from .collations import has_collation, require_exact_comparisons
 from .column_types import as_number
+from .escapes import undo_escapes
 from .execution import Execution
 from .fields import is_select_without_table
 from .possible_rows import PossibleRows, written_by
@@ -39,6 +41,7 @@ def add_steps(statements: list[Statement], draft: Draft, path: str) -> str:
     Returns what the steps lack, if that could hide a violation. Raises HistoryError for a statement that does not show
     what was done.
     """
+    undo_escapes(statements, draft)
     with Blame(path) as blame:
         executions = _answered(statements, draft, blame)
         by_table: dict[str, list[Execution]] = defaultdict(list)
@@ -61,7 +64,7 @@ def _answered(statements: list[Statement], draft: Draft, blame: Blame) -> list[E
     """Parse the statements, and read their answers."""
     parsed, parameters, split = cache(query_of), first_field(draft, "input"), cache(sql.split)
     batches: list[list[Execution] | None] = []
-    for statement in statements:
+    for statement in in_time(statements):
         if statement.kind in STEPS or is_select_without_table(statement, draft.options):
             blame.statement, (shape, tokens) = statement, split(statement.text)
             query, given = parsed(shape), parameters and decoded(statement.request.get(parameters))
@@ -212,7 +215,7 @@ def _add_steps(table: Table, executions: Sequence[Execution], draft: Draft, blam
         raise HistoryError(f"this statement found a row that no statement inserts: {advice}")
     reads = Reads(table, possible := PossibleRows(table, executions))
     changes = Changes(reads, draft)
-    for each in executions:
+    for each in in_time(executions):
         blame.statement = statement = each.statement
         if each.query.verb != SELECT:
             statement.steps = tuple(changes.steps(each))

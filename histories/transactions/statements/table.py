@@ -29,6 +29,8 @@ class Table(Struct):
     has_primary_key: bool | None = None
     """Whether the key is declared; None if the log does not create the table."""
     defaults: Mapping[str, Value] = {}
+    types: Mapping[str, str] = {}
+    has_second_key: bool = False
     begins_empty: bool = False
     """Whether all rows come from the inserts in the log."""
     observed: tuple[str, ...] = ()

@@ -1,5 +1,6 @@
 """The statements that prepare the tables of a test, or clean up after it."""
 
+import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from itertools import count
@@ -36,13 +37,21 @@ def definitions_in(
     statements: Sequence[Statement], by_table: Mapping[str, Sequence[Execution]], blame: Blame
 ) -> dict[str, Definition]:
     """The last definition of each table before its use. Raises HistoryError if a delete may change a second table."""
-    definitions, used = {}, set()
+    definitions, used = dict[str, Definition](), set()
     firsts = {id(own[0].statement): name for name, own in by_table.items()}
     for each in statements:
         if id(each) in firsts:
             used.add(firsts[id(each)])
-        elif each.kind in (SETTING, RESET) and (found := definition_of(each.text)) and found.table not in used:
-            definitions[found.table] = found
+        elif each.kind in (SETTING, RESET):
+            blame.statement = each
+            if re.search(r"(?i)\bon\s+conflict\s+(?:replace|ignore|rollback)\b", each.text):
+                raise HistoryError("with `on conflict`, an insert may do something else: declare the table without it")
+            if (found := definition_of(each.text)) is None:
+                continue
+            if (other := definitions.get(found.table, found).spelling) != found.spelling:
+                raise HistoryError(f"{other} and {found.spelling} may be one table or two: give each a name of its own")
+            if found.table not in used:
+                definitions[found.table] = found
     for name, definition in definitions.items():
         for parent in sorted(definition.follows) if name in by_table else ():
             key = definitions[parent].key if parent in definitions else ()

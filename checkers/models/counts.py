@@ -1,0 +1,130 @@
+"""Makes a bundled model judge the counts that changes answer, as those of Redis do.
+
+`add` and `put` answer 1 if the element or the key was new, and `delete` if the key was there; else they answer 0.
+`append`, `enqueue` and `push` answer the new length.
+"""
+
+from collections.abc import Hashable, Sequence, Set
+from dataclasses import replace
+from functools import partial
+from typing import Any, Final
+
+from msgspec import structs
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
+from .drains import InTurn
+from .model import Adapted, Model, State, Step
+from .object_stores import Stored
+from .operation_names import reworded
+from .queues import PROGRAMMED
+from .values import canonical, same
+
+NEAR: Final = 8
+"""With how many values at the end of a queue a new one is compared. This changes only the time of a search."""
+
+_OF_KEYS: Final = frozenset(("put", "write", "delete", "append"))
+
+
+def adapted_to_counts(model: Model, history: History, counting: Set[str]) -> Adapted:
+    """The same as `model.adapt`, where the operations of these names answer counts."""
+    adapted = model.adapt(model, history)
+    if counting == {"add"} and history.initial is None and _are_all_new(history):
+        return adapted
+    if not counting.isdisjoint(("enqueue", "push")):
+        lengths = _counting(adapted.model, {"enqueue", "push"})
+        quicker = (
+            partial(_in_order_of_dequeues, lengths) if adapted.model.step is PROGRAMMED and not model.initial else None
+        )
+        return structs.replace(adapted, model=replace(lengths, specialised=quicker))
+    changes = {"add"} if counting == {"add"} else _OF_KEYS
+    counts = {each.index: int(each.output) for each in history if each.f in counting and isinstance(each.output, int)}
+
+    def counted(each: Operation) -> Operation:
+        """A register has made a plain write of each delete, and other writes may answer numbers that are no counts."""
+        has_number = each.index in counts or (each.f in changes and isinstance(each.output, int))
+        return structs.replace(each, output=counts.get(each.index)) if has_number else each
+
+    return Adapted(_counting(adapted.model, changes), reworded(adapted.history, counted), adapted.notes)
+
+
+def _are_all_new(history: History) -> bool:
+    """Whether each element is added once, and no answer denies it. Then the quick engine for sets can decide."""
+    adds = [each for each in history if each.f == "add" and each.outcome != "fail"]
+    are_distinct = len({canonical((each.key, each.input)) for each in adds}) == len(adds)
+    return are_distinct and all(each.output in (1, None) for each in adds)
+
+
+def _counting(model: Model, changes: Set[str]) -> Model:
+    """The model without its hints for writes, because a write that answers a count observes all before it."""
+
+    def has_count(operation: Operation) -> bool:
+        return operation.f in changes and type(operation.output) is int
+
+    def step(state: State, operation: Operation) -> tuple[Step, ...]:
+        if not has_count(operation):
+            return model.step(state, operation)
+        states = model.after(state, structs.replace(operation, output=None))
+        return tuple((count, after) for after in states for count in _counts(model, operation, state, after))
+
+    def agrees(answered: Value, allowed: Hashable) -> bool:
+        return same(answered, allowed) if type(allowed) is int else model.agrees(answered, allowed)
+
+    return Model(
+        model.name,
+        model.functions,
+        model.initial,
+        step,
+        is_read=lambda each: model.is_read(each) or (each.f == "add" and has_count(each) and each.output == 0),
+        agrees=same if model.agrees is same else agrees,
+        beside=lambda each: (model.beside(each), has_count(each)),
+        describe_state=model.describe_state,
+    )
+
+
+def _in_order_of_dequeues(queue: Model, operations: Sequence[Operation]) -> Model:
+    """A queue that refuses at once an order of enqueues which the dequeues will contradict, if values are unique.
+
+    Otherwise the search carries each order of concurrent enqueues along until their values come out. For the same
+    reason, all values that nobody is seen to take count as one.
+    """
+    added = [canonical(each.input) for each in operations if each.f == "enqueue"]
+    dequeues = [each for each in operations if each.f == "dequeue"]
+    takers = {canonical(each.output): each for each in dequeues if each.outcome == "ok"}
+    unanswered = [each for each in dequeues if each.outcome == "info"]
+    never_taken = next(
+        (each.input for each in operations if each.f == "enqueue" and canonical(each.input) not in takers), None
+    )
+
+    def may_leave_first(value: Value, taker: Operation) -> bool:
+        own = takers.get(canonical(value))
+        return not taker.precedes(own) if own else not all(map(taker.precedes, unanswered))
+
+    def step(state: Any, operation: Operation) -> tuple[Step, ...]:
+        if operation.f == "enqueue":
+            if (taker := takers.get(canonical(operation.input))) is None:
+                return queue.step(state, structs.replace(operation, input=never_taken))
+            if not all(may_leave_first(value, taker) for value in state[-NEAR:]):
+                return ()
+        return queue.step(state, operation)
+
+    return replace(queue, step=step) if len({*added}) == len(added) else queue
+
+
+def _counts(model: Model, change: Operation, before: State, after: Any) -> set[int]:
+    """The counts that a change may answer between two states."""
+    if change.f in ("enqueue", "push"):
+        return {len(after[0] if isinstance(model.step, InTurn) else after)}
+    if isinstance(before, Stored):
+        return {int(before.exists == (change.f == "delete"))}
+    read = structs.replace(change, f="read" if "read" in model.functions else "get", input=None, output=None)
+    old: Any = model.step(before, read)[0][0]
+    new: Any = model.step(after, read)[0][0]
+    if change.f == "add":
+        return {len(new) - len(old)}
+    if change.f == "append":
+        return {len(new), len(new.encode(errors="replace")) if isinstance(new, str) else len(new)}
+    was_there = {0} if old is None else {0, 1} if before == model.initial else {1}  # a first value may stand for none
+    is_delete = change.f == "delete" or new is None or after == model.initial
+    return was_there if is_delete else {1 - each for each in was_there}

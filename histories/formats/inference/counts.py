@@ -1,0 +1,70 @@
+"""Asks whether the numbers that changes answer are counts, as in Redis. They may also be codes or ids."""
+
+from typing import Final
+
+from ...reading import ALL, COUNT, Question, word
+from ..vocabulary import WRITING, stems, words
+from .signs import types
+from .survey import Survey
+
+_COUNTED: Final = {
+    "add": "whether the element was new",
+    "put": "whether the key was new",
+    "write": "whether the key was new",
+    "delete": "whether the key was there",
+    **dict.fromkeys(("append", "enqueue", "push"), "the new length"),
+}
+_OF_REDIS: Final = words("sadd hset rpush del hdel")
+
+
+def counts_in_answers(survey: Survey, f: str) -> None:
+    """`SADD → 1` may say that the element was new, and `RPUSH → 3` that the queue has three elements."""
+    draft, kind = survey.draft, survey.names[f]
+    if kind not in _COUNTED or (survey.is_sum(f) and stems(f)[0] not in _OF_REDIS):
+        return
+    given = draft.given_meaning(f, ALL, anywhere=False)
+    numbers = {each for each in survey.said[f] if isinstance(each, int)}
+    if given is None and _may_count(survey, f, numbers) and not any(draft.given_meaning(f, word(n)) for n in numbers):
+        subject, key = f"what the answers of {f} tell", ("answers", f"{word(f)}:{ALL}")
+        choices = {"only that it was done": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
+        draft.questions[subject], given = Question(subject, choices, only_adds=True), "ok"
+    if given in ("ok", COUNT):
+        draft.answers.setdefault(f, {})[ALL] = given
+        if given == COUNT or stems(f)[0] in _OF_REDIS or kind in ("append", "delete"):
+            survey.said[f] -= numbers  # none of them reports a failure
+
+
+def _may_count(survey: Survey, f: str, numbers: set[int]) -> bool:
+    kind = survey.names[f]
+    if not numbers or not survey.kinds.isdisjoint(("put-if", "delete-if")) or survey.draft.having("tag"):
+        return False
+    if kind == "delete":
+        return _may_count_deleted(survey, f, numbers)
+    if stems(f)[0] in _OF_REDIS:
+        return True
+    if all(given == answer for given, answer in survey.pairs(f) if type(answer) is int) and int in types(numbers):
+        return False  # they repeat the inputs
+    if kind == "add":
+        return numbers <= {0, 1} and (1 in numbers or types(numbers) == {bool})
+    if (
+        kind in ("put", "write")
+        or bool in types(numbers)
+        or (kind == "append" and not survey.has_lists and survey.are_numbers)
+    ):
+        return False
+    lengths = [each for each in numbers if each > 0 and (kind == "append" or each <= len(survey.columns))]
+    return 2 * len(lengths) >= len(numbers)
+
+
+def _may_count_deleted(survey: Survey, f: str, numbers: set[int]) -> bool:
+    """If a plain store answers both 0 and 1, `deletes.py` asks, because a quicker model can judge that."""
+    is_plain = survey.kinds <= {"read", "get", "write", "put", "create", "delete"}
+    if is_plain and (numbers == {0, 1} or [*map(repr, numbers)] == ["False"]):
+        return False
+    confirmations = {repr(each) for name in survey.named(WRITING - {"create", "append"}) for each in survey.said[name]}
+    are_telling = numbers <= {0, 1} and 1 in numbers and not confirmations.issuperset(map(repr, numbers))
+    return (
+        are_telling
+        or (stems(f)[0] in _OF_REDIS and types(numbers) == {int} and "0" not in confirmations)
+        or stems(f)[0] == "hdel"
+    )
