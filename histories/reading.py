@@ -18,7 +18,10 @@ Several fields may have no meaning, so `--fields none=term` is `{("none", "term"
 NO_OPTIONS: Final[Options] = {}
 
 OWN_MODEL: Final = ("model", "")
-"""The option that reads a file for a model of the user: names, inputs and outputs stay as they were recorded."""
+"""The option that reads a file for a model of the user: names, inputs and outputs stay as they were recorded.
+
+Its value has a line for each operation of the model.
+"""
 OWN: Final = "<own>"
 """The kind of every operation in such a reading, so that no rule for a known operation applies to it."""
 

@@ -44,5 +44,6 @@ class Asked(Struct, frozen=True):
         """The options that say how a file is read."""
         found = {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
         model = self.own_model
-        is_plain = model is not None and model.functions != {"txn"}  # else the readers of transactions come first
-        return found | {OWN_MODEL: ""} if is_plain else found
+        if model is None or model.functions == {"txn"}:  # the readers of transactions come first
+            return found
+        return found | {OWN_MODEL: "\n".join(sorted(model.functions))}

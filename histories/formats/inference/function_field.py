@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from ...reading import OWN_MODEL
 from ..application.urls import holds_urls
 from ..field_names import OFFICIAL, stem, suggested
 from ..vocabulary import OPERATIONS, known_meaning, operation
@@ -16,6 +17,8 @@ def infer_function_field(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> 
     """Give the meaning `f` to the best field, and to its kin in other maps."""
     candidates = [_Candidate(draft, field, columns[field]) for field in draft.free(columns)]
     fitting = [each for each in candidates if any_holds(RULES, each) and not any_holds(EXCLUDING_RULES, each)]
+    if own := {*draft.options.get(OWN_MODEL, "").splitlines()}:
+        fitting = [each for each in candidates if each.said and each.said <= own] or fitting
     for candidate in sorted(fitting, key=_Candidate.doubtfulness):
         field, best = candidate.field, next(iter(draft.having("f")), candidate.field)
         is_nested = f"{field}.".startswith(f"{best}.") or best.startswith(f"{field}.")  # `op.op` is in `op`
