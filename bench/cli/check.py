@@ -94,7 +94,9 @@ _GIBIBYTE: Final = 2**30
     help="Algorithm that decides linearizability. [default: the cheapest that applies]",
 )
 @length(
-    "--time", default=f"{SECONDS:g}s", help="Time limit for each history; a check that takes longer ends as unknown."
+    "--time",
+    default=f"{SECONDS:g}s",
+    help="Time limit for reading and judging each history; a check that takes longer ends as unknown.",
 )
 @size("--memory", default=f"{BYTES // _GIBIBYTE}G", help="Maximum memory for the states that the checker explores.")
 @number(

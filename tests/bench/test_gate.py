@@ -159,7 +159,7 @@ def test_answers_that_prove_nothing_are_no_pass(calls, option):
 
 def test_json_has_the_number_of_operations_judged(capsys):
     save(build([(0, "write", 1, None, "ok", 0, 1), (0, "write", 2, None, "fail", 2, 3)]), "h.jsonl")
-    assert check("h.jsonl", "--json") == 0
+    assert check("h.jsonl", "--json") == 2  # nothing was read
     found = json.loads(capsys.readouterr().out)
     assert (found["operations"], found["judged"], found["checkers"][0]["judged"]) == (2, 1, 1)
 
