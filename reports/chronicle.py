@@ -26,7 +26,8 @@ _NOT_SHOWN: Final = ("ts", "time", "timestamp", "level")
 
 def chronicle(run: JudgedRun, *, operations: int, lines: int, traffic: int) -> list[Entry]:
     """The entries around the violation, or the first ones of a run without one. The numbers limit each kind."""
-    servers, time = run.servers, focus_of(run)
+    servers, story, violated = run.servers, run.record.story, focus_of(run)
+    time = violated if story is None or story.focus is None else story.focus
     if servers is None:
         return []
     leaders = [each for each in servers.roles if each.role in PRIMARY_ROLES]
@@ -45,7 +46,9 @@ def chronicle(run: JudgedRun, *, operations: int, lines: int, traffic: int) -> l
     ]
     if run.violation is not None and run.culprit is None:
         what = "The first request that is not served begins" if run.violation.kind == "liveness" else "The violation"
-        entries.append(Entry(time, "violation", "", f"{what}: {clipped(run.violation.title, 200)}", mark="violation"))
+        entries.append(
+            Entry(violated, "violation", "", f"{what}: {clipped(run.violation.title, 200)}", mark="violation")
+        )
     return sorted(entries, key=lambda each: (each.time, each.kind in ("complete", "violation")))
 
 

@@ -92,7 +92,9 @@ def picture_of(
     """
     if story is None or violation is None or not any(each.marks for each in story.sentences):
         return None
-    sentences = _fitted(dict(enumerate(story.sentences, 1)), violation)
+    sentences = dict(enumerate(story.sentences, 1))
+    if story.focus is None:  # Among an application's requests, nobody knows which ones can be spared.
+        sentences = _fitted(sentences, violation)
     placed = _in_order(sentences)
     marks = [mark for _, mark in placed]
     events = [mark for mark in marks if mark.kind != "fault"]

@@ -1,6 +1,7 @@
 """Explains a failed check of an application by the requests, the statements and the log lines around its output."""
 
 from collections.abc import Iterator, Sequence
+from statistics import median_low
 
 from msgspec.structs import replace
 
@@ -66,7 +67,8 @@ def story_of_check(run: FailedRun, failed: Finding, faults: Sequence[Hit], selec
     last = note(failed.time, place, f"{unlogged}{what} fails: {clipped(failed.sentence, 200)}", failed.name)
     left_out = len(active(suspected, min((each.time for each in steps), default=since), failed.time)) - len(told)
     remark = f"The steps leave out {counted(left_out, 'other fault')} of that time." * (left_out > 0)
-    return Story(sentences=by_time((*steps, last)), note=remark)
+    focus = median_low(each.sent for each in selection.work) if selection.work else None
+    return Story(sentences=by_time((*steps, last)), note=remark, focus=focus)
 
 
 def _between(faults: Sequence[Hit], selection: Selection, *, minimal: bool) -> list[Hit]:

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace as replace_data
-from statistics import median_low
 from typing import Final
 
 from msgspec.structs import replace
@@ -45,8 +44,8 @@ def with_traffic(run: FailedRun, story: Story, selection: Selection | None) -> t
     interest = Interest(time, evidence_of(judged), changes, [each for _, sightings in followed for each in sightings])
     traffic = run.traffic
     if selection is not None and selection.chosen:
-        told = [Sighting(transfer, 0) for each in selection.chosen for transfer in each.transfers]
-        interest = Interest(median_low(each.sent for each in selection.chosen), sightings=told)
+        told = [Sighting(transfer, 0) for each in selection.chosen for transfer in each.last_pieces]
+        interest = Interest(story.focus or time, sightings=told)
         traffic = _without_routine(run, selection)
     power_failures = [
         Entry(at, "fault", "", fault_sentence("power", each.detail)) for each, at in played.power_failures

@@ -3,6 +3,9 @@ for (const chronicle of document.querySelectorAll(".chronicle")) {
   const [search, server, box, output] = ["[type=search]", "select", ".scroll", "output"].map(it => chronicle.querySelector(it));
   const rows = [...chronicle.querySelectorAll("tbody tr")], violation = chronicle.querySelector(".is-violation");
   const jump = () => violation && (box.scrollTop = violation.offsetTop + violation.offsetHeight - box.clientHeight * 0.8);
+  // A check fails long after the requests of its story.
+  const first = violation?.matches(".violation") && chronicle.querySelector(".is-value");
+  const open = () => (first ? (box.scrollTop = first.offsetTop - box.clientHeight * 0.2) : jump());
   chronicle.addEventListener("input", () => {
     const text = search.value.toLowerCase();
     const kinds = [...chronicle.querySelectorAll("[type=checkbox]:not(:checked)")].flatMap(it => it.value.split(" "));
@@ -19,6 +22,6 @@ for (const chronicle of document.querySelectorAll(".chronicle")) {
     jump();
   });
   chronicle.querySelector("button")?.addEventListener("click", jump);
-  chronicle.closest("details").addEventListener("toggle", jump);
-  jump();
+  chronicle.closest("details").addEventListener("toggle", open);
+  open();
 }

@@ -1,17 +1,18 @@
 """The last step of every teller: makes a story true in time, and says what is known about its faults."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import starmap
 from math import inf
 
 from msgspec.structs import replace
 
-from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.family import KILLS, STOPS
 from splitbrain.nemesis.fault import Effect
 
 from ..times import TimeFormat
 from .causes import FAULTS, with_again
-from .fault_steps import BLOCKING, Hit, end_of, start_of
+from .fault_steps import BLOCKING, Hit, end_of, holder, start_of
 from .story import NO_FAULT, UNTRIED, Sentence, Story
 
 
@@ -41,7 +42,7 @@ def ended(draft: Story, faults: Sequence[Hit], repeats: Repeats | None = None) -
     steps = _with_starts(draft.sentences, faults)
     last = max((each.time for each in steps), default=0)
     told = [fault for fault in faults if any(_tells(each, fault) for each in steps)]
-    ends = [(fault, end) for fault in told if (end := _missing_end(fault, faults, steps)) and end.time <= last]
+    ends = [(fault, end) for fault in told for end in _missing_ends(fault, faults, steps) if end.time <= last]
     steps = _with_halves(steps, [end.time for _, end in ends])
     for fault, end in ends:
         steps = _with_end(steps, fault, end)
@@ -62,12 +63,19 @@ def _with_starts(drafted: Sequence[Sentence], faults: Sequence[Hit]) -> list[Sen
     return steps
 
 
-def _missing_end(fault: Hit, faults: Sequence[Hit], steps: Sequence[Sentence]) -> Sentence | None:
-    """The end of a fault, unless it does not matter or the steps have the restarts already."""
-    if fault.stop is None or fault.family not in BLOCKING:
-        return None
-    restarted = {each.node for each in steps if each.time == fault.stop and _has_note(each, "restarts")}
-    return None if restarted and restarted.issuperset(fault.targets) else end_of(fault, faults)
+def _missing_ends(fault: Hit, faults: Sequence[Hit], steps: Sequence[Sentence]) -> Iterator[Sentence]:
+    """The end of a cut, or the returns of the servers that the steps have stopped and not restarted."""
+    if fault.family not in STOPS:
+        yield from [end_of(fault)] if fault.family in BLOCKING and fault.stop is not None else []
+        return
+    named = {each.node for each in steps if _tells(each, fault)}
+    restarts = {(each.node, each.time) for each in steps if _has_note(each, "restarts")}
+    returning: dict[Hit, list[str]] = {}
+    for server in (each for each in fault.targets if each in named or not named.issubset(fault.targets)):
+        last = holder(fault, server, faults)
+        if last.stop is not None and (server, last.stop) not in restarts:
+            returning.setdefault(last, []).append(server)
+    yield from starmap(end_of, returning.items())
 
 
 def _with_halves(steps: Sequence[Sentence], ends: Sequence[int]) -> list[Sentence]:
@@ -97,6 +105,7 @@ def _with_end(steps: Sequence[Sentence], fault: Hit, end: Sentence) -> list[Sent
     """An end comes before the other steps of its time, but after its start. It is never the last step."""
     start = next(place for place, each in enumerate(steps) if _tells(each, fault))
     place = max(start + 1, sum(each.time < end.time for each in steps))
+    end = replace(end, aside=steps[start].aside)  # A crowded picture must not keep the start alone.
     is_told = any((each.time, each.text) == (end.time, end.text) for each in steps)
     return [*steps] if is_told or place == len(steps) else [*steps[:place], end, *steps[place:]]
 

@@ -115,12 +115,20 @@ def start_of(fault: Hit) -> Sentence:
     return replace(start, text=text, aside=not (fault.place or fault.harms_files))
 
 
-def end_of(fault: Hit, faults: Sequence[Hit]) -> Sentence:
-    """The end of a fault that has one. `faults` are all those of the run."""
+def end_of(fault: Hit, servers: Sequence[str] = ()) -> Sentence:
+    """The end of a fault that has one. Of a kill or a pause, it is the return of these `servers`."""
     assert fault.stop is not None
-    text, label = _end(fault, faults, dict(fault.still_leading))
-    mark = replace(start_of(fault).marks[0], time=fault.stop, label=label, text=text)
-    return Sentence(time=fault.stop, node="", text=text, aside=True, marks=(mark,))
+    text, label = _end(fault, [plain(name, 40) for name in servers])
+    mark = Mark(time=fault.stop, kind="fault", node=servers[0] if len(servers) == 1 else "", label=label, text=text)
+    return Sentence(time=fault.stop, node="", text=text, marks=(mark,))
+
+
+def holder(fault: Hit, server: str, faults: Sequence[Hit]) -> Hit:
+    """The fault whose end lets a stopped server go on. A later kill or pause takes it over from an earlier one."""
+    for later in faults[faults.index(fault) + 1 :]:
+        if later.family in STOPS and server in later.targets and (fault.stop is None or later.start < fault.stop):
+            fault = later
+    return fault
 
 
 def deposing(faults: Sequence[Hit], servers: ServerRecord, failover: Sentence) -> list[Hit]:
@@ -133,16 +141,14 @@ def deposing(faults: Sequence[Hit], servers: ServerRecord, failover: Sentence) -
     return _by_weight([each for each in recent if former.server in each.targets and each.family in BLOCKING])[:1]
 
 
-def _end(fault: Hit, faults: Sequence[Hit], leaders: dict[str, str]) -> tuple[str, str]:
+def _end(fault: Hit, names: Sequence[str]) -> tuple[str, str]:
     """The sentence on the end of a fault, and the label of its mark."""
-    assert fault.stop is not None
-    others = [each for each in active(faults, fault.stop + 1, fault.stop) if each.start < fault.stop]
-    stopped = {name for each in others if each.family in STOPS for name in each.targets}
-    names = [plain(name, 40) for name in fault.targets if name not in stopped]
     s = "s" * (len(names) == 1)
     if fault.family == "pause" and names:
         still = "".join(
-            f", and {'' if s else f'{name} '}still acts as {role}" for name, role in leaders.items() if name in names
+            f", and {'' if s else f'{name} '}still acts as {role}"
+            for name, role in fault.still_leading
+            if name in names
         )
         return f"{listed(names)} continue{s}{still}", f"continue {' '.join(names)}"
     if fault.family in KILLS and fault.family != "members" and names:

@@ -109,7 +109,8 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     `events` are the relevant events in detail, and `look_at` the positions of those to read first. `needs` are the
     numbers of the faults without which the run did not fail in this way. `states` are the variables of the servers at
     the end of a stall. `look_at` begins with the events in which an operation of the story has `raised` an exception.
-    `was_safe` says that a majority had the missed write in a synced file when it was acknowledged.
+    `was_safe` says that a majority had the missed write in a synced file when it was acknowledged. The story of
+    an application has the time of its requests as its `focus`, because the check fails long after them.
     """
 
     sentences: tuple[Sentence, ...]
@@ -124,6 +125,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     raised: tuple[int, ...] = ()
     needs_no_fault: bool = False
     was_safe: bool = False
+    focus: int | None = None
 
     @property
     def turning(self) -> int:

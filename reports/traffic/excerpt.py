@@ -2,7 +2,7 @@
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict, deque
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from typing import Final, Literal
@@ -66,16 +66,14 @@ def excerpt(
 ) -> list[Entry]:
     """The entries in the order of time. Their `rank` says which to keep for a shorter excerpt.
 
-    A transfer that belongs to one of the `exchanges` is shown decoded.
+    A request or a reply of the `exchanges` is shown decoded, in place of all its pieces.
     """
-    decoded: defaultdict[object, list[Exchange]] = defaultdict(list)
-    for exchange in exchanges:
-        for transfer in dict.fromkeys(exchange.transfers):
-            decoded[transfer].append(exchange)
-    places = dict(interest.sightings)
+    places, decoded = dict(interest.sightings), _decoded(exchanges)
+    pieces = {transfer for each in exchanges for transfer in each.transfers if transfer not in decoded}
+    whole = (row for row in _rows(traffic) if row.subject not in pieces or row.subject in places)
     ends = [time for each in interest.operations for time in (each.invoked, each.completed) if time is not None]
     breaks = sorted((interest.violation, *ends, *interest.faults))
-    rows = _folded(sorted(_rows(traffic), key=lambda row: row.time), breaks, places)
+    rows = _folded(sorted(whole, key=lambda row: row.time), breaks, places, decoded)
     times = [row.time for row in rows]
 
     def near(time: int, before: int, after: int) -> Iterator[int]:
@@ -100,7 +98,10 @@ def excerpt(
     for place in sorted(ranks):
         row = rows[place]
         entry = _entry(row, places.get(row.subject), clock, ranks[place], omitted=place - previous - 1)
-        entries.append(_decoded(entry, decoded[row.subject]) if row.subject in decoded else entry)
+        if row.subject in decoded:
+            connection, text = decoded[row.subject]
+            entry = replace(entry, data=text, text=f"connection {connection}; {entry.text}".removesuffix("; "))
+        entries.append(entry)
         previous = place
     return entries
 
@@ -115,7 +116,9 @@ def _rows(traffic: Traffic) -> Iterator[_Row]:
     yield from (_Row(each.time, "called", each) for each in traffic.file_calls)
 
 
-def _folded(rows: Iterable[_Row], breaks: Sequence[int], apart: Collection[object]) -> list[_Row]:
+def _folded(
+    rows: Iterable[_Row], breaks: Sequence[int], apart: Collection[object], decoded: Mapping[object, object]
+) -> list[_Row]:
     """The rows from time 0 on, without repeats. No fold spans one of the `breaks`, or hides a subject that is `apart`.
 
     A call is folded only into the server's call just before it, because the order of writes and syncs matters.
@@ -128,7 +131,7 @@ def _folded(rows: Iterable[_Row], breaks: Sequence[int], apart: Collection[objec
         it, period = row.subject, bisect_left(breaks, row.time)
         if isinstance(it, Transfer):
             recent = latest.setdefault((period, it.src, it.dst), deque(maxlen=PERIOD))
-            content: object = (row.stage, it.size, it.data, it.is_late)
+            content: object = (row.stage, it.size, it.data, it.is_late, decoded.get(it))
         else:
             recent = latest.setdefault((period, it.server), deque(maxlen=1))
             content = it._replace(time=0, takes=None)
@@ -187,14 +190,16 @@ def _entry(row: _Row, focus: int | None, clock: TimeFormat, rank: int, omitted: 
     )
 
 
-def _decoded(entry: Entry, exchanges: Sequence[Exchange]) -> Entry:
-    """The entry with the requests or the replies that its bytes belong to."""
-    if entry.sender == exchanges[0].client:
-        texts = [request_text(each.request) for each in exchanges if each.request]
-    else:
-        texts = [reply_text(each.reply) for each in exchanges if each.reply]
-    remarks = filter(None, (f"connection {exchanges[0].connection}", entry.text))
-    return replace(entry, data=clipped("; ".join(texts), LONGEST) or entry.data, text="; ".join(remarks))
+def _decoded(exchanges: Sequence[Exchange]) -> dict[object, tuple[int, str]]:
+    """For each transfer that completes requests or replies, its connection and their text."""
+    texts: defaultdict[Transfer, list[str]] = defaultdict(list)
+    for each in exchanges:
+        for transfer in each.last_pieces:
+            if each.request and transfer.src == each.client:
+                texts[transfer].append(request_text(each.request))
+            elif each.reply:
+                texts[transfer].append(reply_text(each.reply))
+    return {transfer: (transfer.connection, clipped("; ".join(own), LONGEST)) for transfer, own in texts.items()}
 
 
 def _of_call(call: FileCall, clock: TimeFormat) -> Iterator[str]:

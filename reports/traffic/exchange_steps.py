@@ -8,7 +8,6 @@ from ..faults import Span
 from ..story.event_sentences import LATE
 from ..story.story import Mark, Sentence
 from ..words import clipped, counted, duration
-from .conflicts import writes
 from .exchanges import Exchange
 from .selection import Selection
 from .wording import reply_text, request_text
@@ -20,7 +19,7 @@ def exchange_steps(selection: Selection, faults: Sequence[Span], until: int) -> 
         step = _step(each, selection.words, faults, selection.repeats(each))
         step = step.halves[0] if step.halves and step.halves[1].time > until else step
         if step.time <= until:
-            yield replace(step, aside=not (each.is_http or writes(each)))
+            yield step
 
 
 def _step(exchange: Exchange, wanted: Collection[str], faults: Sequence[Span], repeats: int) -> Sentence:
@@ -47,8 +46,7 @@ def _step(exchange: Exchange, wanted: Collection[str], faults: Sequence[Span], r
     late_answer = replace(answer, text=f"{back}, for `{clipped(asked, 50)}`{slowly}: {answer.text}{again}")
     is_echo = answer.text == f"`{asked}`"  # as of BEGIN
     whole = text + f" ⇒ {answer.text}" * (not is_echo) + slowly + again
-    marks = (*request.marks, replace(answer.marks[0], minor=it.has_succeeded and it.returned is not None))
-    return replace(request, text=whole, marks=marks, halves=(request, late_answer))
+    return replace(request, text=whole, marks=(*request.marks, *answer.marks), halves=(request, late_answer))
 
 
 def _answer(it: Exchange, wanted: Collection[str]) -> Sentence | None:

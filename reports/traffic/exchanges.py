@@ -49,6 +49,11 @@ class Exchange:
         return not self.has_succeeded or self.returned is None or self.returned - self.sent >= LATE
 
     @property
+    def last_pieces(self) -> list[Transfer]:
+        """The transfers that have completed its request and its reply."""
+        return [*{each.src: each for each in self.transfers}.values()]
+
+    @property
     def end(self) -> int:
         """The last time at which its server is known to have had it."""
         return self.answered or self.arrived or self.sent
@@ -69,8 +74,9 @@ def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchan
     """The exchanges of one connection. If its decoding ends, open requests are left out: their fate is not known."""
     conversation = Conversation()
     waiting: deque[Exchange] = deque()
-    pieces: list[Transfer] = []
+    unfinished: defaultdict[str, list[Transfer]] = defaultdict(list)
     for transfer, arrived in transfers:
+        pieces = unfinished[transfer.src]
         pieces.append(transfer)
         messages = conversation.feed(transfer.data, from_client=transfer.src == transfer.dialler)
         for message in messages:
@@ -86,7 +92,7 @@ def _paired(transfers: Sequence[tuple[Transfer, int | None]]) -> Iterator[Exchan
                     yield waiting.popleft()
             exchange.transfers += pieces
         if messages:
-            pieces = []
+            pieces.clear()
         if conversation.is_opaque or len(transfer.data) < transfer.size:
             return
     yield from waiting

@@ -91,7 +91,7 @@ class Selection:
         yield from asking
         yield from self._overlapping(own)
         yield from (cause for each in (*asking, *competing) if writes(each) for cause in self._causes(each))
-        yield from (*on_behalf, *answering, *self._next_uses(own))
+        yield from (*on_behalf, *answering)
 
     def _asking(self, values: Collection[str]) -> list[Exchange]:
         """The requests that carry a value. Of a check's attempts with the same result, only the last counts."""
@@ -112,16 +112,22 @@ class Selection:
             first, last = min(lifetime(each)[0] for each in chain), max(lifetime(each)[1] for each in chain)
             meanwhile = (each for each in others if lifetime(each)[0] <= last and lifetime(each)[1] >= first)
             rivals += (rival for rival in meanwhile if any(conflict(rival, each) for each in chain))
-        rivals.sort(key=lambda rival: not any(map(has_changed, rival.transaction)))
-        rivals = _distinct(rivals, _pattern)[:FEW]
+        own_rows = [each for each in own if writes(each) and self.chains.ids(each)]
+
+        def weight(rival: Exchange) -> tuple[bool, bool]:
+            """A poll that has missed the row with the ID matters more if it has found others."""
+            return any(conflict(rival, each) for each in own_rows), has_changed(rival) or bool(answered_words(rival))
+
+        rivals = _distinct(sorted(rivals, key=weight, reverse=True), _pattern)[:FEW]
         yield from rivals
+        yield from self._next_uses(own_rows)
         for rival in rivals:
             later = (each for each in reversed(rival.transaction) if each.sent > rival.sent and writes(each))
             yield from _distinct(later, _pattern)[:FEW]
 
-    def _next_uses(self, own: Sequence[Exchange]) -> Iterator[Exchange]:
+    def _next_uses(self, own_rows: Sequence[Exchange]) -> Iterator[Exchange]:
         """For each row with the ID, the first use by another service: one that should have found it, or removes it."""
-        for write in (each for each in own if writes(each) and self.chains.ids(each)):
+        for write in own_rows:
             later = (each for each in self._workload if each.sent > lifetime(write)[1] and each.client != write.client)
             yield from islice((each for each in later if not self.chains.ids(each) and conflict(each, write)), 1)
 
@@ -183,7 +189,8 @@ class Selection:
         sources = [each for each in telling if each in of_rows]
         single = [each for each in sources if each.reply and len(each.reply.rows) == 1]  # A list has any number.
         found = single or sources or related or ([] if own else of_rows)
-        requests = [] if sources else [each for each in telling or attempt if each.is_http]
+        explained = {self.chains.root(each) for each in sources}
+        requests = [each for each in telling or attempt if each.is_http and each not in explained]
         return [*found[-FEW:], *requests[-1:]]
 
     def _causes(self, exchange: Exchange) -> Iterator[Exchange]:

@@ -98,6 +98,13 @@ def test_a_place_is_told_only_if_it_alone_repeats_the_failure(points: int) -> No
     assert note == ("Repeats have shown that the failure needs the fault at that place." if points == 1 else UNTRIED)
 
 
+def test_a_paused_server_that_is_killed_comes_back_with_its_restart() -> None:
+    run = missed("n1")
+    run.fault("pause", "n1", 1000, 6000)
+    run.fault("kill", "n1", 2000, 3000)
+    assert run.told()[2:5] == ["n1 is paused", "n1 is killed", "n1 starts again"]
+
+
 def test_a_fault_after_the_failure_is_not_needed() -> None:
     run = missed("n1")
     run.fault("kill", "n1", 6000, 7000)

@@ -84,15 +84,15 @@ def _against_events(steps: Sequence[Sentence], history: History, messages: Seque
 def _down(history: History, time: int, margin: int, *, power: bool = False) -> set[str]:
     """The stopped nodes. With a margin, the moments of start and stop count. A power failure begins with a stall."""
     families = ("kill", "pause", "crash", "corruption", "disk.loss", "disk.reorder", "disk.torn", *["power"] * power)
-    under_way = {}
+    held_by = {}  # A server belongs to the last fault that has hit it.
     for event in history.nemesis:
         if event.what == "start" and event.fault in families and event.time < time + margin:
-            under_way[event.unit] = event
+            held_by |= dict.fromkeys(event.targets, event)
         elif event.what == "stop" and event.time <= time - margin:
-            under_way.pop(event.unit, None)
+            held_by = {name: each for name, each in held_by.items() if each.unit != event.unit}
         elif event.what == "heal" and event.time <= time - margin:
-            under_way = {unit: each for unit, each in under_way.items() if each.fault == "crash"}
-    return {name for event in under_way.values() for name in event.targets}
+            held_by = {name: each for name, each in held_by.items() if each.fault == "crash"}
+    return set(held_by)
 
 
 def _links(sides: str) -> set[tuple[str, str]]:
