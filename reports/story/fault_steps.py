@@ -19,7 +19,7 @@ from ..words import plain
 from .causes import of_fault
 from .event_sentences import listed
 from .roles import leading_role, next_role
-from .story import Sentence
+from .story import Mark, Sentence
 
 MOST_SUSPECTS, MOST_OTHERS = 3, 2
 """Maximum number of faults in a story: of those that hit its data or its servers, and if others are among them."""
