@@ -14,6 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from splitbrain.support.linux import pidfd_open
+
 from ..worlds.assertions.files import VARIABLE
 from ..worlds.assertions.lines import ASSERTION
 from ..worlds.tracer.simulation import WORKSPACE
@@ -78,7 +80,7 @@ def _run(words: Sequence[str], variables: Mapping[str, str], seconds: float) -> 
         process_group=0,
     )
     assert process.stdout is not None
-    pipe, ended = process.stdout.fileno(), os.pidfd_open(process.pid)
+    pipe, ended = process.stdout.fileno(), pidfd_open(process.pid)
     output, end, watched = bytearray(), time.monotonic() + seconds, [pipe, ended]
     with process:
         while pipe in (ready := select.select(watched, [], [], max(0.0, end - time.monotonic()))[0]):

@@ -10,6 +10,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final, TypeAlias
 
+from splitbrain.support.linux import pidfd_open, pidfd_send_signal
+
 from .workspace import Process, start_of
 
 PERIOD: Final = 0.05
@@ -115,19 +117,19 @@ def _still(those: Those) -> Iterator[int | None]:
         for handle in reversed(handles.values()):
             if handle >= 0:
                 with suppress(ProcessLookupError):
-                    signal.pidfd_send_signal(handle, signal.SIGCONT)
+                    pidfd_send_signal(handle, signal.SIGCONT)
                 os.close(handle)
 
 
 def _stop(process: Process) -> int:
     """Stop a process; the file descriptor by which it is known from now on, -1 if it has ended."""
     try:
-        handle = os.pidfd_open(process.pid)
+        handle = pidfd_open(process.pid)
     except OSError:
         return -1
     try:
         if start_of(process.pid) == process.started:
-            signal.pidfd_send_signal(handle, signal.SIGSTOP)
+            pidfd_send_signal(handle, signal.SIGSTOP)
             return handle
     except OSError:
         pass

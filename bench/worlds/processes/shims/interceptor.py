@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from splitbrain.errors import UsageError, WorldError
+from splitbrain.support.linux import pidfd_open
 
 from ..networks.wires import Place
 from . import seccomp
@@ -110,7 +111,7 @@ class Interceptor:
             place = self._route(named)
             if place == named:
                 return None
-            process = os.pidfd_open(int(Path(f"/proc/{thread}/status").read_text().split("Tgid:")[1].split()[0]))
+            process = pidfd_open(int(Path(f"/proc/{thread}/status").read_text().split("Tgid:")[1].split()[0]))
             stack.callback(os.close, process)
             copy = self._libc.syscall(_PIDFD_GETFD, process, descriptor, 0)
             if copy < 0:

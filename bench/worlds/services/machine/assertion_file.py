@@ -1,9 +1,11 @@
 """The file to which one boot of a simulated server writes its assertions. It is in memory, apart from the disk."""
 
 from contextlib import suppress
-from os import PathLike, fspath, memfd_create
+from os import PathLike, fspath
 from typing import IO, Any, Final
 from weakref import WeakSet
+
+from splitbrain.support.linux import memfd_create
 
 from ...assertions.files import Deliver, GrowingFile
 
