@@ -8,6 +8,7 @@ from splitbrain.support.units import MILLISECOND, SECOND
 
 from .family import KILLS, PROCESSES, Family
 from .fault import BETWEEN_WRITES, NO_TARGET, Effect, Fault, Unit
+from .loss import Loss
 from .topology import Grudge, sides
 
 
@@ -38,11 +39,14 @@ def inert(faults: Sequence[Fault], effects: Iterable[Effect]) -> bool:
     return bool(counted) and not any(effect.count or effect.moot for effect in effects if effect.unit not in others)
 
 
-def lost_changes(paths: Sequence[str]) -> str:
-    """The files that have lost unsynced changes, in one phrase. It names three, torn ones first."""
-    paths = sorted(paths, key=lambda path: "(torn" not in path)
-    more = f" and {len(paths) - 3} more" if len(paths) > 3 else ""
-    return f"unsynced changes of {', '.join(paths[:3])}{more} lost"
+def add_losses(effect: Effect, losses: Sequence[Loss]) -> None:
+    """Record the files that have lost unsynced changes. The detail names three, torn ones first."""
+    if not losses:
+        return
+    named = sorted(losses, key=lambda loss: not loss.what.startswith("torn"))[:3]
+    more = f" and {len(losses) - 3} more" if len(losses) > 3 else ""
+    effect.detail += f" (unsynced changes of {', '.join(map(str, named))}{more} lost)"
+    effect.losses += tuple(losses)
 
 
 def detail(unit: Unit) -> str:

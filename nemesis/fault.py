@@ -9,6 +9,7 @@ from splitbrain.histories.operation import Value
 from splitbrain.support.units import Duration, length_of
 
 from .family import FAMILIES, Family
+from .loss import Loss
 from .selectors import reference_in
 
 Moment = Literal[
@@ -249,6 +250,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     messages. `moot` says that there was nothing that it could have had an effect on. `seen` has the symptoms in
     words, where a fault is known only by them; `count` is then the number of servers that showed one.
     `writes` names the sequence of writes that a kill has cut short, and `place` the point at which a fault began.
+    `losses` are the files of real programs that have lost unsynced changes.
     """
 
     unit: int
@@ -264,6 +266,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     seen: str = ""
     writes: str = ""
     place: Place | None = None
+    losses: tuple[Loss, ...] = ()
 
     @property
     def done(self) -> str:

@@ -13,6 +13,7 @@ from splitbrain.histories.event import Invocation
 
 from .family import Family
 from .fault import Effect, Fault
+from .loss import Loss
 
 
 class Seen(Protocol):
@@ -85,8 +86,8 @@ class Power(Protocol):
     def track_writes(self, name: str) -> str:
         """Record the writes of a paused server from now on. Returns why they cannot be dropped; "" if they can."""
 
-    def drop_writes(self, name: str) -> Sequence[str]:
-        """Drop the unsynced writes of a server that was killed. Returns the paths that have changed."""
+    def drop_writes(self, name: str) -> Sequence[Loss]:
+        """Drop the unsynced writes of a server that was killed."""
 
     def corrupt(self, name: str, random: Random) -> str:
         """Damage a stored file of a server that was killed. Returns its path and the damage; "" if it has none."""
@@ -95,8 +96,8 @@ class Power(Protocol):
 class Disks(Protocol):
     """The real files of servers that lose their unsynced writes whenever a fault kills them."""
 
-    def lose_unsynced(self, name: str, family: Family) -> Sequence[str]:
-        """Damage the files of a server that was killed, as the family says. Returns the paths that have changed."""
+    def lose_unsynced(self, name: str, family: Family) -> Sequence[Loss]:
+        """Damage the files of a server that was killed, as the family says."""
 
 
 class Writes(Protocol):

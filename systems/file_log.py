@@ -58,6 +58,8 @@ class FileLog:
         """For each unsynced change of names, the earlier changes without which it cannot be on the disk."""
         self._latest: defaultdict[int, dict[str, str]] = defaultdict(dict)
         """For each directory, the key of the latest change of each name in it."""
+        self._names_of: defaultdict[int, set[str]] = defaultdict(set)
+        """For each file or directory, the keys of the changes that have given it a name."""
         self._replay()
 
     @property
@@ -94,11 +96,18 @@ class FileLog:
         for entry in entries:
             self._unsynced[entry.directory].add(key)
             self._latest[entry.directory][entry.name] = key
+            above = (self._latest[directory].get(name, "") for directory, name in self.tree.path_to(entry.directory))
+            self._names_of[entry.number].update((key, *above))
         return key
 
-    def to_sync(self, number: int) -> Collection[str]:
-        """A sync of this file or directory begins. Returns the keys of the changes that it makes durable."""
+    def to_sync(self, number: int, *, with_path: bool = False) -> Collection[str]:
+        """A sync of this file or directory begins. Returns the keys of the changes that it makes durable.
+
+        `with_path` adds its own name, and those of the directories above it.
+        """
         keys = self._unsynced.pop(number, set())
+        if with_path:
+            keys |= self._names_of.pop(number, set())
         todo = [*keys]
         while todo:
             needs = self._needs.pop(todo.pop(), ())

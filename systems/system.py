@@ -65,7 +65,7 @@ class Tolerance:
             lost at the same time.
         reorder: Whether a kill may keep any subset of the unsynced writes. Otherwise it keeps only a prefix.
             For a simulated database it allows the fault `disk.reorder`, and lets each power failure leave zeros in
-            place of appended data.
+            place of any appended data, and reorder the changes of file names, as Btrfs does.
         torn: Whether the last write that survives a kill may be incomplete. For a simulated database it allows
             the fault `disk.torn`. Its fault `power` tears writes even without this.
         drift: How much faster or slower clocks may run. 0.01 is one percent.
@@ -74,6 +74,8 @@ class Tolerance:
         away: Number of servers that may be down while the others still serve clients. This is tested after the heal,
             when `FaultModel.repair` has passed. `crash` implies this promise.
         members: Number of servers that may be removed from the cluster at the same time.
+        zeros: Whether a simulated power failure may leave zeros at the end of a file in place of an unsynced append,
+            as ext4 does. Turn it off for a server that needs a repair by hand then.
     """
 
     kill: Share = 0
@@ -88,6 +90,7 @@ class Tolerance:
     power: Share = 0
     away: Share = 0
     members: Share = 0
+    zeros: bool = True
 
     def among(self, servers: int) -> "Tolerance":
         """This tolerance for a group of so many servers, with numbers in place of functions such as `minority`."""

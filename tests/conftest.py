@@ -37,6 +37,8 @@ os.environ["SPLITBRAIN_SHRINK"] = "0"
 os.environ["SPLITBRAIN_VERBOSE"] = "1"
 # pytest-xdist keeps the cores busy already. The tests of workers pass --jobs.
 os.environ["SPLITBRAIN_JOBS"] = "1"
+# No test depends on the day on which it runs.
+os.environ["SPLITBRAIN_DATE"] = "seeded"
 
 settings.register_profile("repeatable", derandomize=True, database=None, deadline=None)
 settings.load_profile("repeatable")

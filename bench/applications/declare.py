@@ -199,7 +199,7 @@ def _group_name(service: str, services: Collection[str]) -> str:
 
 def _group(service: Service, waits: bool) -> Group:
     kill, pause, power = (service.replicas * (fault in service.faults) for fault in ("kill", "pause", "power"))
-    tolerance = Tolerance(kill=kill, pause=pause, cut="partition" in service.faults, power=power)
+    tolerance = Tolerance(kill=kill, pause=pause, cut="partition" in service.faults, power=power, zeros=service.zeros)
     return Group(
         service.replicas, tolerance=tolerance, clients=False, restart=service.restart, hosts=service.hosts, waits=waits
     )

@@ -108,6 +108,7 @@ class Secret(Struct, frozen=True):
 class Extension(Struct, frozen=True, forbid_unknown_fields=True):
     faults: list[Fault] = field(default_factory=lambda: ["kill", "pause", "partition", "power"])
     once: bool = False
+    zeros: bool = True
 
 
 class Keys(Struct, frozen=True):

@@ -73,6 +73,7 @@ class Service:
     ports: tuple[int, ...] = ()
     hosts: tuple[str, ...] = ()
     networks: tuple[str, ...] = ()
+    zeros: bool = True
     faults: tuple[str, ...] = ()
     runs_once: bool = False
     not_applied: tuple[str, ...] = ()
@@ -121,6 +122,7 @@ def service_of(
         ports=tuple(dict.fromkeys(port for each in (*keys.ports, *keys.expose) for port in tcp_ports(each))),
         hosts=tuple(sorted({name, keys.container_name, keys.hostname, *_aliases(name, networks, top)} - {""})),
         networks=tuple(sorted(keys.networks)) or ("default",),
+        zeros=keys.extension.zeros,
         faults=tuple(keys.extension.faults),
         runs_once=keys.extension.once,
         not_applied=tuple(sorted(not_applied)),

@@ -12,6 +12,7 @@ from splitbrain.systems.database import Database
 from splitbrain.systems.maelstrom import impatient, speaks
 
 from . import catalogue
+from .dates import SEEDED, usual_date
 from .network_names import AUTO
 from .world_names import RUNNING
 
@@ -24,6 +25,7 @@ GENERAL: Final[Mapping[str, object]] = {
     "operations": 100,
     "time": 20 * SECOND,
     "timeout": SECOND,
+    "date": SEEDED,
 }
 """For a system that says nothing else of itself."""
 
@@ -40,6 +42,7 @@ def defaults_of(system: str, workload: str | None = None, world: str | None = No
 
     Of a system that is not there they are GENERAL: whoever runs the test will be told.
     """
+    date = usual_date()
     with suppress(SplitbrainError):
         tested = catalogue.system(system, world, workload)
         if world is None and tested.world == "simulated":
@@ -56,6 +59,7 @@ def defaults_of(system: str, workload: str | None = None, world: str | None = No
             **(REAL_TIME if world not in (None, "simulated") else {}),
             **tested.defaults,
             **(_slower(tested.defaults) if tested.database and world == "simulated" else {}),
+            **({"date": date} if tested.database and world == "simulated" and not catalogue.bundled(system) else {}),
             **(impatient(workload) if speaks(system) else {}),
         }
     return {**GENERAL, "workload": None}

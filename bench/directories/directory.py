@@ -42,6 +42,7 @@ from splitbrain.reports.violation import Violation
 from splitbrain.reports.words import printable
 from splitbrain.support import output_file
 
+from ..definition.dates import SEEDED
 from ..definition.test import Test, as_data, run_id
 from ..worlds.provenance import Provenance
 from .kept_runs import decoded
@@ -212,11 +213,14 @@ def read_recorded(directory: Path) -> Recorded:
 
 
 def _with_planner(stored: bytes) -> Recorded:
-    """The content of a `test.json`. A test that names no planner was drawn by the first."""
+    """The content of a `test.json`.
+
+    A test without a planner was drawn by the first, and one without a date had a seeded one.
+    """
     recorded = msgspec.json.decode(stored, type=Recorded)
-    if "planner" in msgspec.json.decode(stored)["test"]:
-        return recorded
-    return msgspec.structs.replace(recorded, test=msgspec.structs.replace(recorded.test, planner=1))
+    named = msgspec.json.decode(stored)["test"]
+    former = {name: value for name, value in (("planner", 1), ("date", SEEDED)) if name not in named}
+    return msgspec.structs.replace(recorded, test=msgspec.structs.replace(recorded.test, **former))
 
 
 def unknown_fields(directory: Path, recorded: Recorded) -> tuple[str, ...]:

@@ -52,9 +52,12 @@ def divergence(first: Observed, second: Observed, changes: Sequence[str] = ()) -
     if before is not None and now is not None:
         found.append(_first_call(before, now))
         changes = [*changes, *_changed_files(before.head.files, now.head.files)]
+    causes = dict.fromkeys(cause for log in (before, now) if log is not None for cause in log.head.causes)
+    if causes:
+        found.append(f"This does not repeat: {'; '.join(causes)}.")
     if changes:
         found.append(f"Changed since then: {'; '.join(changes)}.")
-    elif now is not None:
+    elif now is not None and not causes:
         found.append(f"No change of the code or the machine was found, so {UNSEEDED}.")
     return [printable(sentence) for sentence in found if sentence]
 

@@ -21,6 +21,7 @@ from ..driving.spans import narrowed
 from ..judging.live_check import Watch
 from ..worlds.kind import Setting
 from ..worlds.loops import own_loop
+from ..worlds.tracer.core_file import renumber_threads
 from ..worlds.world import TracedWorld
 
 CORES: Final = "cores"
@@ -100,6 +101,8 @@ def _cores(server: str, ids: Sequence[int], folder: Path) -> Iterator[Core | str
         try:
             program = os.readlink(f"/proc/{process}/exe")
             done = subprocess.run(command, cwd=folder, capture_output=True, timeout=PATIENCE, check=False)
+            if not done.returncode:
+                renumber_threads(path)
         except (OSError, subprocess.TimeoutExpired) as error:
             yield f"{path.name} is missing: {error}"
             continue

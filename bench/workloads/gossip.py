@@ -63,18 +63,24 @@ def spread(test: Test, random: random.Random, add: Callable[[], Request], parts:
         settle=SETTLE,
     )
     if not speaks(test.system):
-        return _for_application(test, calls) or calls
+        return _for_database(test, calls) or calls
     mixed = Anybody(random, Mix(random, (1, Repeat(add)), (1, Repeat(read))))
     return replace(calls, faults=mixed, probes=(), settle=settle(test.options))
 
 
-def _for_application(test: Test, calls: Calls) -> Calls | None:
-    """An application does its work in the background, so its last reads wait for all of its `liveness`."""
+def _for_database(test: Test, calls: Calls) -> Calls | None:
+    """Clients are given the servers in turn, so the first ones make the last reads.
+
+    An application does its work in the background, so its last reads wait for all of its `liveness`.
+    """
     system = catalogue.system(test.system, test.world, test.workload, test.options)
-    if system.database is None or not system.fault_model.application:
+    if system.database is None:
         return None
-    groups = system.deploy(test.servers, None).groups
-    asked = [name for name, group in groups.items() if system.database.groups[group].clients] or list(groups)[:1]
+    groups, declared = system.deploy(test.servers, None).groups, system.database.groups
+    asked = [name for name, group in groups.items() if not declared or declared[group].clients] or list(groups)[:1]
+    if not system.fault_model.application:
+        own = tuple(Request("read", input=name, thread=place) for place, name in enumerate(asked[: test.clients]))
+        return replace(calls, final=own) if test.rules.has_large_ids else None
     final = tuple(Request("read", input=name) for name in asked)
     return replace(calls, final=final, settle=max(SETTLE, system.fault_model.liveness or 0))
 

@@ -116,7 +116,9 @@ def _end_of(log: Path, since: int = 0) -> list[str] | None:
 
 def _text_of(log: Path, since: int) -> str | None:
     try:
-        return log.read_bytes()[since:].decode(errors="replace")
+        with log.open("rb") as file:
+            file.seek(max(since, log.stat().st_size - 4 * LOOKED_AT))  # a character has up to four bytes
+            return file.read(4 * LOOKED_AT).decode(errors="replace")
     except OSError:
         return None
 

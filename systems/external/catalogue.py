@@ -24,8 +24,6 @@ class Entry(NamedTuple):
     """The package of its driver, if only the extra with the database's name installs it."""
     spins: bool = False
     """Whether its threads wait for each other without system calls. Then simulated runs are slow, and not exact."""
-    not_simulated: str = ""
-    """Why a cluster of several servers does not start in the simulator, if it does not."""
 
 
 DATABASES: Final[Mapping[str, Entry]] = {
@@ -62,7 +60,6 @@ DATABASES: Final[Mapping[str, Entry]] = {
         "splitbrain.systems.external.galera:system",
         "splitbrain.systems.external.galera.attached:CLIENT",
         ("mariadb", "galera", "mysql"),
-        not_simulated="a joining server waits until `ss` lists its port, and `ss` sees no simulated sockets",
     ),
     "mongodb": Entry(
         "splitbrain.systems.external.mongodb:system",

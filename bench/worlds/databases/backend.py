@@ -110,6 +110,9 @@ class Backend(ABC):
         """Tell the count of the packets between servers. Call `complete` when it is, and wake the main loop."""
         raise NotImplementedError("packets are counted only in virtual time")
 
+    def await_network(self) -> None:  # noqa: B027
+        """All faults have ended. Wait until they hold no packet back, because the system is not to blame for that."""
+
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
         """See the lever `Writes`. Only a back end that fires the moment `writes` is asked."""
 
@@ -117,8 +120,8 @@ class Backend(ABC):
         """See `TracedWorld`. Only a back end with a tracer is asked."""
         raise NotImplementedError
 
-    def limits(self, servers: Mapping[str, Server]) -> list[str]:
-        """Sentences on what these servers have done that this back end does not support."""
+    def limits(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
+        """Sentences on what these servers have done that this back end does not support. `error` may show it."""
         return []
 
     def completed(self, record: WorldRecord) -> WorldRecord:

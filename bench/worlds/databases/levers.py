@@ -6,6 +6,7 @@ from random import Random
 
 from splitbrain.nemesis.family import DISKS, Family
 from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.nemesis.loss import Loss
 
 from ..nodes.clock import Clock, RunClock
 from ..processes.clients.launcher import Caller
@@ -86,7 +87,7 @@ class DatabaseSupervisor(Supervisor[Server]):
     def track_writes(self, name: str) -> str:
         return self.seen[name].track_writes()
 
-    def drop_writes(self, name: str) -> list[str]:
+    def drop_writes(self, name: str) -> list[Loss]:
         return self.seen[name].drop_writes()
 
     def corrupt(self, name: str, random: Random) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from splitbrain.nemesis.loss import Loss
 from splitbrain.systems.database import Database, Site
 
 from ..assertions.files import AssertionFiles, Deliver
@@ -120,9 +121,9 @@ class LocalServer(Server):
         self._outage = Outage(self.site.directory, self.interceptor)
         return ""
 
-    def drop_writes(self) -> list[str]:
+    def drop_writes(self) -> list[Loss]:
         outage, self._outage = self._outage, None
-        return [] if outage is None else outage.end()
+        return [] if outage is None else [Loss(self.name, path) for path in outage.end()]
 
     def close(self) -> None:
         super().close()

@@ -9,10 +9,12 @@ from typing import Final, TypeVar
 
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.loss import Loss
 from splitbrain.systems.database import Database, Site
 
 from ..assertions.files import AssertionFiles
 from ..processes.clients.launcher import Caller
+from ..tracer.changes import Naming
 from ..tracer.disk import TracedDisk
 from ..tracer.log_times import LogTimes
 from ..tracer.machine import Machine
@@ -27,6 +29,10 @@ T = TypeVar("T")
 
 PATIENCE: Final = 120.0
 """Virtual seconds that the adapter has to make the server's files, or its commands."""
+AFTER_ZEROS: Final = (
+    "did not start after a power failure had left zeros at the end of a file, as ext4 does; if it need not survive "
+    "that, give it `Tolerance(zeros=False)`, or in a compose file `x-splitbrain: {zeros: false}`"
+)
 
 
 class TracedServer(Server):
@@ -51,9 +57,10 @@ class TracedServer(Server):
     ) -> None:
         super().__init__(database, site, log)
         self.machine = Machine(simulation, site.name, self._ran, site.address)
-        self.disk = TracedDisk(simulation, self.machine.number, site.name, has_journal=True)
+        self.disk = TracedDisk(simulation, self.machine.number, site.name, Naming.JOURNAL)
         self.log_times: LogTimes | None = None
         """Is set if the log is kept."""
+        self._has_zeros = False
         self._directory = directory
         self._simulation = simulation
         self._relay = relay
@@ -116,8 +123,10 @@ class TracedServer(Server):
         self.disk.stall()
         return ""
 
-    def drop_writes(self) -> list[str]:
-        return self.disk.lose_unsynced("power")
+    def drop_writes(self) -> list[Loss]:
+        losses = self.disk.lose_unsynced("power")
+        self._has_zeros = any("zero" in loss.what for loss in losses)
+        return losses
 
     def close(self) -> None:
         super().close()
@@ -131,6 +140,8 @@ class TracedServer(Server):
                 raise ContractError(f"{function.__name__} for {self.name}: {error}") from error
 
     def _ran(self, done: Slice, lasts: int) -> None:
+        if done.code and self._has_zeros and not self.ready:
+            self._simulation.advice[AFTER_ZEROS].add(self.name)
         if done.has_written:
             self._assertions.look(lasts)
             if self.log_times is not None:

@@ -6,8 +6,10 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.loss import Loss
 
 from ..assertions.files import AssertionFiles
+from ..tracer.changes import Naming
 from ..tracer.disk import TracedDisk
 from ..tracer.machine import Machine
 from ..tracer.simulation import Simulation
@@ -29,7 +31,7 @@ class TracedNode(Node):
     ) -> None:
         super().__init__(name, log)
         self.machine = Machine(simulation, name, self._ran)
-        self.disk = TracedDisk(simulation, self.machine.number, name, has_journal=False)
+        self.disk = TracedDisk(simulation, self.machine.number, name, Naming.DIRECTORY)
         self.assertions = assertions
         self._timers = simulation.timers
         self._hear = hear
@@ -84,7 +86,7 @@ class TracedNodes:
         self.seen[name].machine.kill()
         self.seen[name].reset(up=False)
 
-    def lose_unsynced(self, name: str, family: Family) -> Sequence[str]:
+    def lose_unsynced(self, name: str, family: Family) -> Sequence[Loss]:
         return self.seen[name].disk.lose_unsynced(family)
 
     def block_writes(self, name: str, time: int) -> None:

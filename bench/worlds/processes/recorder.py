@@ -17,6 +17,8 @@ from ..nodes.clock import RunClock
 
 MOST_LINES: Final = 5000
 """Of each server, the record has at most this many lines. The log files have all."""
+MOST_READ: Final = 20 * MOST_LINES
+"""It looks for them among so many, because a log without time stamps would be searched to its end."""
 LONGEST_LINE: Final = 1000
 _STAMP: Final = re.compile(
     r"(?:(?P<day>\d{4}[-/]\d\d[-/]\d\d|\d\d [A-Z][a-z]{2} \d{4})(?:T| +))?"
@@ -75,7 +77,7 @@ class Recorder:
         for server, path in logs.items():
             if path is not None:
                 with suppress(OSError), path.open(encoding="utf-8", errors="replace") as file:
-                    lines += islice(lines_of(server, file, began, end), MOST_LINES)
+                    lines += islice(lines_of(server, islice(file, MOST_READ), began, end), MOST_LINES)
         return ServerRecord(
             names=tuple(logs),
             asked={operation: server for operation, server in self._asked.items() if server},

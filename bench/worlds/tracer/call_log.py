@@ -24,55 +24,22 @@ HASHED: Final = 1 << 20
 
 _ENTRY: Final = Struct("=qIHHi")
 _SIMULATED: Final = ("/sys/", "/proc/", "/dev/", "/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf")
-_NAMES: Final = {
-    1: "write",
-    20: "writev",
-    44: "sendto",
-    46: "sendmsg",
-    307: "sendmmsg",
-    40: "sendfile",
-    275: "splice",
-    41: "socket",
-    42: "connect",
-    43: "accept",
-    288: "accept4",
-    48: "shutdown",
-    49: "bind",
-    50: "listen",
-    51: "getsockname",
-    52: "getpeername",
-    54: "setsockopt",
-    55: "getsockopt",
-    7: "poll",
-    271: "ppoll",
-    23: "select",
-    270: "pselect6",
-    232: "epoll_wait",
-    281: "epoll_pwait",
-    441: "epoll_pwait2",
-    202: "futex",
-    24: "sched_yield",
-    35: "nanosleep",
-    230: "clock_nanosleep",
-    228: "clock_gettime",
-    38: "setitimer",
-    223: "timer_settime",
-    286: "timerfd_settime",
-    318: "getrandom",
-    62: "kill",
-    234: "tgkill",
-    128: "rt_sigtimedwait",
-    61: "wait4",
-    247: "waitid",
-    98: "getrusage",
-    74: "fsync",
-    75: "fdatasync",
-    26: "msync",
-    73: "flock",
-    209: "io_submit",
-    208: "io_getevents",
-}
-"""The usual calls that take time, by their numbers on x86-64."""
+_NUMBERED: Final = """
+    1=write 7=poll 20=writev 23=select 24=sched_yield 26=msync 34=pause 35=nanosleep 36=getitimer 37=alarm
+    38=setitimer 40=sendfile 41=socket 42=connect 43=accept 44=sendto 46=sendmsg 48=shutdown 49=bind 50=listen
+    51=getsockname 52=getpeername 54=setsockopt 55=getsockopt 61=wait4 62=kill 65=semop 66=semctl 73=flock 74=fsync
+    75=fdatasync 96=gettimeofday 98=getrusage 99=sysinfo 100=times 128=rt_sigtimedwait 129=rt_sigqueueinfo
+    130=rt_sigsuspend 162=sync 170=sethostname 200=tkill 201=time 202=futex 203=sched_setaffinity
+    204=sched_getaffinity 206=io_setup 207=io_destroy 208=io_getevents 209=io_submit 218=set_tid_address
+    219=restart_syscall 220=semtimedop 222=timer_create 223=timer_settime 224=timer_gettime 225=timer_getoverrun
+    226=timer_delete 228=clock_gettime 230=clock_nanosleep 232=epoll_wait 234=tgkill 240=mq_open 247=waitid
+    270=pselect6 271=ppoll 272=unshare 275=splice 276=tee 277=sync_file_range 281=epoll_pwait 282=signalfd
+    283=timerfd_create 286=timerfd_settime 287=timerfd_gettime 288=accept4 289=signalfd4 297=rt_tgsigqueueinfo
+    299=recvmmsg 306=syncfs 307=sendmmsg 309=getcpu 318=getrandom 333=io_pgetevents 424=pidfd_send_signal
+    441=epoll_pwait2 449=futex_waitv
+"""
+NAMES: Final = {int(number): name for number, name in (each.split("=") for each in _NUMBERED.split())}
+"""The calls of _native/calls/table.hpp that take time, by their numbers on x86-64."""
 
 
 class Call(NamedTuple):
@@ -87,12 +54,14 @@ class Call(NamedTuple):
 
 class Head(msgspec.Struct, frozen=True, kw_only=True):
     """`origin` is the time of the simulation at which the history begins. `files` has a hash for each file outside the
-    workspace that a program has opened, such as a library, as the file was after the run."""
+    workspace that a program has opened, such as a library, as the file was after the run. `causes` are sentences on
+    what the run has done that a replay need not repeat."""
 
     format: int = FORMAT
     machines: Sequence[str]
     origin: int
     files: dict[str, str]
+    causes: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
@@ -107,12 +76,12 @@ class TracerFiles:
         """Read and remove the files of a tracer that has ended."""
         return cls(_take(workspace / ".calls"), _take(workspace / ".paths"))
 
-    def packed(self, machines: Sequence[str], origin: int) -> bytes:
+    def packed(self, machines: Sequence[str], origin: int, causes: Sequence[str] = ()) -> bytes:
         """The file that a run keeps."""
         paths = {_source_of(path) for path in os.fsdecode(self.paths).split("\0") if not path.startswith(_SIMULATED)}
         paths = {path for path in paths if not path.endswith("/pyvenv.cfg")}  # it has its own path in it
         files = {path: digest for path in sorted(paths) if path.isprintable() and (digest := _hash(path))}
-        head = msgspec.json.encode(Head(machines=machines, origin=origin, files=files))
+        head = msgspec.json.encode(Head(machines=machines, origin=origin, files=files, causes=causes))
         return gzip.compress(head + b"\n" + self.entries, compresslevel=1, mtime=0)
 
 
@@ -143,7 +112,7 @@ class CallLog:
             machine = machines.get(node, "?")
             has_begun |= machine != ADAPTER
             if has_begun:
-                yield Call(time, machine, thread, _NAMES.get(number) or f"call {number}", data * (machine != ADAPTER))
+                yield Call(time, machine, thread, NAMES.get(number) or f"call {number}", data * (machine != ADAPTER))
 
 
 def _take(path: Path) -> bytes:

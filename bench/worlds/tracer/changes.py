@@ -1,16 +1,28 @@
 """The unsynced changes of a disk, as the tracer records them (_native/disk.hpp).
 
 Files and directories are known by their inodes, and 0 stands for none. `number` is the place of a change in the order
-of all changes.
+of all changes, and `time` is by the clock of its machine.
 """
 
 import os
 from dataclasses import dataclass
+from enum import IntEnum
 from struct import Struct
 from typing import Final
 
-_RECORD: Final = Struct("=7Q")
+_RECORD: Final = Struct("=8Q")
 _WRITE, _ENTRY, _SYNC, _UNWRITTEN = range(4)
+
+
+class Naming(IntEnum):
+    """Says which changes of names a sync makes durable."""
+
+    DIRECTORY = 0
+    """Those in the synced directory, which is all that POSIX promises."""
+    FILE = 1
+    """Also those of the synced file itself, as on Btrfs."""
+    JOURNAL = 2
+    """All earlier ones, as on ext4 and XFS, unless the sync has only overwritten data to write, or nothing."""
 
 
 @dataclass(frozen=True)
@@ -23,6 +35,7 @@ class Overwrite:
     count: int
     size_before: int
     replaced: bytes
+    time: int = 0
 
 
 @dataclass(frozen=True)
@@ -35,14 +48,15 @@ class Relink:
     before: int
     after: int
     was_directory: bool
+    time: int = 0
 
 
 @dataclass(frozen=True)
-class DirectorySync:
-    """A sync that has ended. Its number is from its beginning."""
+class Sync:
+    """A sync of a directory or a file that has ended. Its number is from its beginning."""
 
     number: int
-    directory: int
+    inode: int
 
 
 @dataclass(frozen=True)
@@ -55,7 +69,7 @@ class UnwrittenPage:
     on_disk: bytes
 
 
-Change = Overwrite | Relink | DirectorySync | UnwrittenPage
+Change = Overwrite | Relink | Sync | UnwrittenPage
 
 
 def decode(records: bytes) -> list[Change]:
@@ -63,15 +77,15 @@ def decode(records: bytes) -> list[Change]:
     changes: list[Change] = []
     end = 0
     while end < len(records):
-        number, kind, inode, first, second, third, size = _RECORD.unpack_from(records, end)
+        number, kind, time, inode, first, second, third, size = _RECORD.unpack_from(records, end)
         start = end + _RECORD.size
         end = start + size
         if kind == _WRITE:
-            changes.append(Overwrite(number, inode, first, second, third, records[start:end]))
+            changes.append(Overwrite(number, inode, first, second, third, records[start:end], time))
         elif kind == _ENTRY:
-            changes.append(Relink(number, inode, os.fsdecode(records[start:end]), first, second, bool(third)))
+            changes.append(Relink(number, inode, os.fsdecode(records[start:end]), first, second, bool(third), time))
         elif kind == _UNWRITTEN:
             changes.append(UnwrittenPage(number, inode, first, records[start:end]))
         else:
-            changes.append(DirectorySync(number, inode))
+            changes.append(Sync(number, inode))
     return sorted(changes, key=lambda change: change.number)

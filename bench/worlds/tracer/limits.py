@@ -8,18 +8,21 @@ from ..crash import error_and_tail_of
 
 _SIGNS: Final = (
     (
-        r"address family not supported|protocol family unavailable|EAFNOSUPPORT",
-        "has tried IPv6, which is not simulated",
+        r"certificate (has |is )?(expired|not yet valid)|Certificate(Expired|NotYetValid)|CERT_(HAS_EXPIRED|NOT_YET)",
+        "met a certificate that is not valid on the simulated date, {date}, which --date changes",
     ),
     (
         r"name or service not known|failure in name resolution|no such host|UnknownHost|ENOTFOUND|EAI_AGAIN",
-        "has looked up a name, and only those of the run's servers resolve in the simulator",
+        "looked up a name, and only those of the run's servers resolve in the simulator",
     ),
 )
 """How C, Go, Java and Node.js word an error, and the limit that causes it."""
 
 
-def limits_in(log: Path) -> list[str]:
-    """Sentences without a subject. A server logs many errors that it survives, so only its last ones count."""
-    last = error_and_tail_of(log)
-    return [limit for sign, limit in _SIGNS if re.search(sign, last, re.IGNORECASE)]
+def limits_in(log: Path, date: str, error: str = "") -> list[str]:
+    """Sentences without a subject. A server logs many errors that it survives, so only its last ones count.
+
+    `error` is what its client has said.
+    """
+    last = f"{error_and_tail_of(log)} {error}"
+    return [limit.format(date=date) for sign, limit in _SIGNS if re.search(sign, last, re.IGNORECASE)]

@@ -25,10 +25,10 @@ class LogTimes:
             self._sizes.append(size)
             self._times.append(now)
 
-    def lines(self) -> Iterator[tuple[int, str]]:
-        """The lines that are not empty, each after its time."""
+    def lines(self, since: int = 0) -> Iterator[tuple[int, str]]:
+        """The lines that are not empty, from a time on, each after its time."""
         with suppress(OSError), open(self._path, "rb") as file:
-            start = 0
+            start = file.seek(self._sizes[max(0, bisect_left(self._times, since) - 1)])
             for line in file:
                 place = bisect_left(self._sizes, start + 1)
                 start += len(line)

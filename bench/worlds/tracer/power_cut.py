@@ -1,8 +1,7 @@
 """Leaves a real directory as a power cut may leave it.
 
 1. The unsynced changes are undone, newest first. This gives the durable state, and the bytes of each write.
-2. Some of them are chosen to survive. For the family `power` these are sectors (sectors.py). For the others they are
-   whole writes, by the model that the files of services follow too (`FileLog` and `after_kill`).
+2. Some of them are chosen to survive (survivors.py).
 3. The changes that survive are made again.
 
 Only the bytes and names that unsynced changes concern are touched, so the size of the files does not matter.
@@ -10,57 +9,36 @@ Only the bytes and names that unsynced changes concern are touched, so the size 
 
 import os
 import shutil
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby
 from pathlib import Path
-from random import Random
 from tempfile import TemporaryDirectory
-from typing import Final, NamedTuple
 
-from splitbrain.nemesis.disk_after_kill import after_kill
-from splitbrain.nemesis.family import Family
-from splitbrain.systems.file_log import FileLog, Write
+from splitbrain.nemesis.loss import Loss
+from splitbrain.systems.file_log import Write
 from splitbrain.systems.file_tree import DIRECTORY, FILE, ROOT, Entry, Names, Tree
-from splitbrain.systems.storage import Disk, NodeStorage
 
-from .changes import Change, DirectorySync, Overwrite, Relink, UnwrittenPage
-from .sectors import SECTOR, Piece, pieces_of, some_of
-
-NO_DATA: Final = 4
-"""One in so many power failures keeps no unsynced data at all."""
-ONLY_NAMES: Final = 4
-"""A `turn` in which all changes of names survive, and no unsynced data."""
-HOLES: Final = 1 / 2
-"""The share of power failures in which sizes overtake data, where they may."""
-
-
-class _Survivors(NamedTuple):
-    tree: Tree
-    writes: Sequence[Write]
-    losses: dict[int, str]
-    """The files that have lost data, each with some words on how, or ""."""
+from .changes import Change, Naming, Overwrite, Relink, Sync, UnwrittenPage
+from .losses import losses
+from .sectors import SECTOR
+from .survivors import LostData, Survivors, Unsynced
 
 
 def cut_power(
     directory: Path,
     removed: Path,
     changes: Sequence[Change],
-    family: Family,
-    draw: Callable[..., float],
-    *,
-    turn: int = 0,
-    holes: bool = False,
-) -> dict[str, str]:
-    """Lose some of these changes. Returns the paths below `directory` that have lost a write, or have another file,
-    each with some words on the loss, or "".
+    naming: Naming,
+    choose: Callable[[Unsynced], Survivors],
+    now: int = 0,
+) -> list[Loss]:
+    """Lose those changes that `choose` does not keep. The directory has the name of its server.
 
     `removed` has each file that has lost a name, under the number of that change. No program may use the directory.
-    `family` and `draw` are those of `after_kill`. With `holes`, `power` may leave zeros in place of appended data.
-    Power failures with successive values of `turn` lose changes in different ways, so that a few of them try all.
     """
-    changes = _below_root(changes, directory.stat().st_ino)
+    root = directory.stat().st_ino
+    changes = [_below_root(change, root) for change in changes]
     seen = Tree()
     seen.apply(Names(tuple(_entries(directory, ROOT))))
     files = {inode: directory / path for path, inode in seen.walk() if inode not in seen.directories}
@@ -70,56 +48,17 @@ def cut_power(
 
     durable = _before_relinks(seen, [change for change in changes if isinstance(change, Relink)])
     if durable is None:  # somebody has changed names unseen, so in doubt all is kept
-        return {}
+        return []
     overwrites = [change for change in changes if isinstance(change, Overwrite)]
     written = {each.number: _undo(each, files[each.file]) for each in overwrites[::-1] if _can_edit(files, each.file)}
 
-    if family == "power":
-        kept = _surviving_sectors(durable, changes, written, Random(draw()), turn, holes)
-    else:
-        log = _log_of(after_kill(_replay(durable, changes, written), family, draw))
-        kept = _Survivors(log.tree, log.writes, {write.file: "" for write in {*written.values()} - {*log.writes}})
+    kept = choose(Unsynced(durable, changes, written, naming))
     unwritten = [page for page in changes if isinstance(page, UnwrittenPage) and _can_edit(files, page.file)]
-    losses = kept.losses | dict.fromkeys(_restore(unwritten, kept.writes, files), "a sync of it had failed")
+    failed = dict.fromkeys(_restore(unwritten, kept.writes, files), LostData("a sync of it had failed", ()))
     for file, writes in groupby(kept.writes, lambda write: write.file):
         _redo(writes, files[file])
     _arrange(directory, seen, kept.tree, files)
-
-    before, after = {*seen.walk()}, {*kept.tree.walk()}
-    renamed = {path: "its name" * (family == "power") for path, _ in before ^ after}
-    damaged = {path: losses[inode] for path, inode in after if inode in losses}
-    return {path: "; ".join(filter(None, (renamed.get(path), damaged.get(path)))) for path in sorted(renamed | damaged)}
-
-
-def _surviving_sectors(
-    durable: Tree, changes: Sequence[Change], written: dict[int, Write], random: Random, turn: int, holes: bool
-) -> _Survivors:
-    """A journal keeps the changes of names in their order. Data does not go through it, and so is drawn apart."""
-    names = _replay(durable, changes, {})
-    names.crash((0, names.unsynced, random.randint(0, names.unsynced))[turn % 3])
-
-    holes = holes and random.random() < HOLES
-    sizes: dict[int, int] = {}
-    pieces: defaultdict[int, list[Piece]] = defaultdict(list)
-    for change in changes:
-        if isinstance(change, Overwrite) and change.number in written:
-            sizes.setdefault(change.file, change.size_before)
-            pieces[change.file] += pieces_of(change, written[change.number], holes=holes)
-    kept = [] if turn % NO_DATA == 0 else some_of([(sizes[file], pieces[file]) for file in pieces], random)
-
-    kept_of = {file: [*own] for file, own in groupby(kept, lambda piece: piece.write.file)}
-    losses = {file: _loss(own, kept_of.get(file, [])) for file, own in pieces.items() if own != kept_of.get(file, [])}
-    return _Survivors(_log_of(names).tree, [piece.write for piece in kept], losses)
-
-
-def _loss(pieces: Sequence[Piece], kept: Sequence[Piece]) -> str:
-    """Some words on what a file has lost, such as `torn: 3 of 40 sectors`."""
-    sectors = {piece.sector for piece in pieces if piece.write.data}
-    lost = {piece.sector for piece in {*pieces} - {*kept} if piece.write.data}
-    if not lost:
-        return "its size"
-    counted = f"{len(sectors):,} sector{'s' * (len(sectors) > 1)}"
-    return f"torn: {len(lost):,} of {counted}" if kept else counted
+    return [*losses(directory.name, seen, changes, kept._replace(lost={**kept.lost, **failed}), now)]
 
 
 def _restore(unwritten: Sequence[UnwrittenPage], kept: Sequence[Write], files: dict[int, Path]) -> set[int]:
@@ -140,12 +79,11 @@ def _restore(unwritten: Sequence[UnwrittenPage], kept: Sequence[Write], files: d
     return changed
 
 
-def _below_root(changes: Sequence[Change], root: int) -> list[Change]:
-    """The changes, with the number that a `Tree` has for its root in place of the root's inode."""
-    return [
-        replace(each, directory=ROOT) if isinstance(each, Relink | DirectorySync) and each.directory == root else each
-        for each in changes
-    ]
+def _below_root(change: Change, root: int) -> Change:
+    """The change, with the number that a `Tree` has for its root in place of the root's inode."""
+    if isinstance(change, Relink) and change.directory == root:
+        return replace(change, directory=ROOT)
+    return replace(change, inode=ROOT) if isinstance(change, Sync) and change.inode == root else change
 
 
 def _entries(path: Path, directory: int) -> Iterator[Entry]:
@@ -201,29 +139,6 @@ def _redo(writes: Iterable[Write], path: Path) -> None:
             file.seek(write.start)
             file.write(write.data)
             file.truncate(min(end, write.size))
-
-
-def _log_of(disk: Disk) -> FileLog:
-    return FileLog(NodeStorage(disk, "", sync=lambda: None))
-
-
-def _replay(durable: Tree, changes: Sequence[Change], written: dict[int, Write]) -> Disk:
-    """A disk of the model that has the durable names, and then these changes."""
-    disk = Disk()
-    log = _log_of(disk)
-    log.name(*durable.entries())
-    log.synced_all()
-    disk.finish(disk.mark())
-    for number, group in groupby(changes, lambda change: change.number):
-        change, *others = group
-        if isinstance(change, Relink):
-            relinks = [each for each in (change, *others) if isinstance(each, Relink)]
-            log.name(*(Entry(it.directory, it.name, it.after, durable.kind_of(it.after)) for it in relinks))
-        elif isinstance(change, DirectorySync):
-            disk.finish(disk.mark(log.to_sync(change.directory)))
-        elif number in written:
-            log.write(*written[number])
-    return disk
 
 
 def _arrange(root: Path, seen: Tree, wanted: Tree, files: dict[int, Path]) -> None:

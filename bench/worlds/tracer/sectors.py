@@ -5,6 +5,7 @@ The writes are split into pieces, each within one sector. The pieces that surviv
 1. A sector is written whole, from the page cache. So a piece brings with it the earlier pieces of its sector.
 2. The size of a file goes through its changes in their order, and covers only bytes that were written.
    With `holes`, it may cover bytes that were not, and these are zeros.
+   Without, it may do so only within the file's last block (`with_zeros`).
 3. A piece needs its place in the file. It is lost with an earlier append or truncation that has changed this place.
 
 For example, a file of 1,024 bytes is overwritten with 2,048. Then each of its two old sectors may be old or new, and
@@ -13,6 +14,7 @@ it may have none of the two further sectors, the first, or both.
 
 import sys
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from random import Random
 from typing import Final, NamedTuple
 
@@ -40,6 +42,10 @@ class Piece(NamedTuple):
     def sector(self) -> int:
         return self.write.start // SECTOR
 
+    @property
+    def end(self) -> int:
+        return self.write.start + len(self.write.data)
+
 
 def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Iterator[Piece]:
     """The pieces of a call that change something, in their order. `write` is what the call has done."""
@@ -57,18 +63,34 @@ def pieces_of(overwrite: Overwrite, write: Write, *, holes: bool = False) -> Ite
         start = stop
 
 
-def some_of(files: Sequence[tuple[int, Sequence[Piece]]], random: Random) -> list[Piece]:
+def some_of(files: Sequence[tuple[int, Sequence[Piece]]], random: Random, *, or_all: bool = False) -> list[Piece]:
     """The pieces that survive, given the durable size and the pieces of each file.
 
     These are some but not all, because recovery has the most to do then. If that is not possible, they are none.
+    With `or_all` they may be all, because something else is lost.
     """
     total = sum(len(pieces) for _, pieces in files)
     for _ in range(DRAWS):
         grain = random.choice(GRAINS)
         kept = [piece for size, pieces in files for piece in _possible(size, pieces, _chosen(pieces, grain, random))]
-        if 0 < len(kept) < total:
+        if 0 < len(kept) < total + or_all:
             return kept
     return []
+
+
+def with_zeros(size: int, pieces: Sequence[Piece], kept: Sequence[Piece], random: Random) -> range:
+    """The places of the zeros that may follow the surviving pieces of a file with this durable size.
+
+    If an append begins in a block that the file has already, ext4 puts the new size into its journal at once, and
+    writes the data later. So `old` and an unsynced `+more` can leave `old` and five zeros.
+    """
+    resized = [piece for piece in kept if piece.resizes]
+    start = resized[-1].end if resized else size
+    end_of_block = start + -start % PAGE
+    lost = [piece for piece in pieces if piece.resizes][len(resized) :]
+    appends = takewhile(lambda piece: piece.write.data and piece.end <= end_of_block, lost)
+    ends = {piece.change: piece.end for piece in appends}
+    return range(start, random.choice([*ends.values()] or [start]))
 
 
 def _chosen(pieces: Sequence[Piece], grain: int, random: Random) -> list[bool]:
@@ -85,8 +107,7 @@ def _possible(size: int, pieces: Sequence[Piece], chosen: Sequence[bool]) -> lis
     placed: list[tuple[Piece, bool]] = []
     reach = ANY_SIZE  # beyond it, the file on the disk has lost a change of its size
     for piece, is_chosen in zip(pieces, chosen, strict=True):
-        write = piece.write
-        end = write.start + len(write.data)
+        write, end = piece.write, piece.end
         if piece.resizes and is_chosen:
             size = end
             placed.append((piece, True))

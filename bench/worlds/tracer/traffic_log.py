@@ -50,7 +50,7 @@ class TrafficLog:
     def posted(self, src: str, dst: str, packet: bytes, sent: int) -> int:
         """A packet of IP with a datagram leaves. Returns its number."""
         number, port, data = next(self._numbers), int.from_bytes(packet[_PORT]), packet[_PAYLOAD]
-        kept = self._simulation.kept(data)
+        kept = self._simulation.kept("transfer", data)
         self._datagrams[number] = Transfer(0, src, port, src, dst, len(data), sent, sent, False, kept)
         return number
 
@@ -65,7 +65,7 @@ class TrafficLog:
         return sorted((*self._lost, *self._datagrams.values(), *held), key=lambda each: each.sent)
 
     def _transfer(self, src: str, dst: str, packet: Packet) -> Transfer:
-        sent, now, data = packet.sent, self._simulation.now, self._simulation.kept(packet.data)
+        sent, now, data = packet.sent, self._simulation.now, self._simulation.kept("transfer", packet.data)
         connection = self._connections[packet.receiver]
         return Transfer(*connection, src, dst, len(packet.data), sent, now, now - sent > LATE, data)
 

@@ -12,14 +12,17 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Fault
-from splitbrain.support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND, SECOND
 
-from ..processes.networks.link import Link
+from ..processes.networks.link import AGAIN, Link
 from .simulation import Simulation
 
 FASTEST: Final = MILLISECOND // 20
 SLOWEST: Final = MILLISECOND // 2
 """The bounds of the time that a packet takes between two machines, without faults."""
+LONG_CUT: Final = 5 * SECOND
+"""Only a packet that has waited for so long waits for its sender's backoff too."""
+LONGEST_BACKOFF: Final = 120 * SECOND
 
 
 class Flag(IntEnum):
@@ -69,6 +72,8 @@ class Wire(Link):
         self._paces = False
         """Whether a release is planned, for the next bytes at the pace that follows a hold."""
         self._listener: Callable[[int], None] | None = None
+        self._backoffs: dict[int, int] = {}
+        """For each receiver whose packets wait after a cut, when their sender tries again."""
 
     @property
     def is_blocked(self) -> bool:
@@ -105,13 +110,27 @@ class Wire(Link):
         self._tell_loop()
         self._timers.call(0, self._release)
 
+    def back_off(self) -> int:
+        """A cut has just ended. Let the packets that it has kept for long wait until Linux would send them again.
+
+        Returns the time at which the last of them goes on; 0 if none waits.
+        """
+        now = self._timers.now
+        for packet in () if self.is_blocked else self._kept:
+            is_resent = packet.flag in (Flag.SYN, Flag.DATA, Flag.FIN)
+            if is_resent and now - packet.sent >= LONG_CUT and packet.receiver not in self._backoffs:
+                due = self._backoffs[packet.receiver] = _next_attempt(packet, now)
+                self._timers.call(due - now, self._resend, packet.receiver)
+        return max(self._backoffs.values(), default=0)
+
     def lose_unsent(self, receiver: int | None = None) -> None:
         """Lose the data that waits in the sender's buffers until the wire is open: all, or that for one receiver."""
-        if not self.is_blocked:
+        if not self.is_blocked and not self._backoffs:
             return
         packets, self._kept = self._kept, []
         for packet in packets:
-            if packet.is_control or receiver not in (None, packet.receiver):
+            is_unsent = self.is_blocked or packet.receiver in self._backoffs
+            if packet.is_control or not is_unsent or receiver not in (None, packet.receiver):
                 self._kept.append(packet)
             else:
                 self._loop.leave_gap(packet.receiver)
@@ -178,6 +197,8 @@ class Wire(Link):
 
     def _is_held(self, packet: Packet) -> bool:
         """A hold lets handshakes pass, as in real time."""
+        if packet.receiver in self._backoffs:
+            return packet.flag != Flag.ACK
         return not packet.is_control and (self._paces or self.valve.holds(packet.receiver))
 
     def _release(self) -> None:
@@ -193,6 +214,7 @@ class Wire(Link):
             rest = packet if self._is_held(packet) else self._deliver_at_pace(packet)
             if rest is not None:
                 self._kept.append(rest)
+                self._keeps_control |= rest.is_control
 
     def _deliver_at_pace(self, packet: Packet) -> Packet | None:
         """Deliver as much of the packet as the valve admits now. Returns the rest, for which a release is planned."""
@@ -207,6 +229,10 @@ class Wire(Link):
         self._timers.call(max(self.valve.free - now, MILLISECOND), self._go_on)
         return replace(packet, data=data[size:])
 
+    def _resend(self, receiver: int) -> None:
+        del self._backoffs[receiver]
+        self._release()
+
     def _go_on(self) -> None:
         self._paces = False
         self._release()
@@ -215,3 +241,11 @@ class Wire(Link):
         self._loop.deliver(self.number, packet.receiver, packet.flag, packet.data, packet.sent)
         if packet.data and self._listener is not None:
             self._listener(packet.sent)
+
+
+def _next_attempt(packet: Packet, now: int) -> int:
+    """The pauses double (RFC 6298), so data is sent again after 0.2, 0.6, 1.4, … 25.4 and 51 s."""
+    time, pause = packet.sent, SECOND if packet.flag == Flag.SYN else AGAIN
+    while time < now:
+        time, pause = time + pause, min(2 * pause, LONGEST_BACKOFF)
+    return time

@@ -4,6 +4,7 @@ services:
   redis:
     image: redis:7
     command: redis-server --appendonly yes --appendfsync always
+    x-splitbrain: {zeros: false} # Redis needs redis-check-aof if a power failure leaves zeros in its log
   api:
     image: python:3
     command: python3 api.py ${LIBRARY}

@@ -3,7 +3,9 @@
 A server is a redis-server and a sentinel. A client asks its server's sentinel who the primary is, and asks that one.
 """
 
-from ..declare import external
+from dataclasses import replace
+
+from ..declare import MINORITY, external
 from ..drivers import DRIVER
 from ..watches.watcher import with_watches
 from .server import Redis
@@ -14,6 +16,7 @@ unwatched = external(
     "Redis with Sentinel (6.2, 7.0), which replicates asynchronously",
     Redis(),
     note="what the primary has not replicated is lost with it; neither WAIT nor min-replicas makes Redis linearizable",
+    tolerance=replace(MINORITY, zeros=False),  # With zeros in its log, it asks for `redis-check-aof --fix`, and ends.
     workloads=("register", "set"),
     options={"guarantee": ("default", "wait", "min-replicas"), "appendfsync": ("everysec", "always"), **DRIVER},
 )

@@ -261,9 +261,9 @@ def test_a_machine_without_the_tracer_is_told_why(
 ) -> None:
     monkeypatch.setattr(simulation, "obstacle", lambda: "this machine or container forbids ptrace")
     assert command(["run", "maelstrom", "--bin", "cat", "--world", "simulated"]) == 254
-    assert capsys.readouterr().err.endswith(
-        "programs cannot be simulated here, because this machine or container forbids ptrace: use --world local\n"
-    )
+    said = capsys.readouterr().err
+    assert "programs cannot be simulated here, because this machine or container forbids ptrace: " in said
+    assert said.endswith("; or use --world local\n")
 
 
 @pytest.mark.slow

@@ -13,6 +13,7 @@ from traced import PROGRAMS, needs_tracer
 from splitbrain import Fault, RunResult, Test, Trigger, run
 from splitbrain.bench.directories.directory import read_plan
 from splitbrain.bench.run import Recording
+from splitbrain.bench.worlds.tracer.changes import Naming
 from splitbrain.bench.worlds.tracer.disk import TracedDisk
 from splitbrain.bench.worlds.tracer.file_calls import FileCalls
 from splitbrain.bench.worlds.tracer.machine import Machine
@@ -115,7 +116,7 @@ def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Pat
     with closing(Simulation(tmp_path, seed=1)) as simulation:
         machine = Machine(simulation, "n1")
         machine.file_calls = log = FileCalls(simulation, "n1")
-        TracedDisk(simulation, machine.number, "n1", has_journal=True).mount()
+        TracedDisk(simulation, machine.number, "n1", Naming.JOURNAL).mount()
         machine.start([[sys.executable, "-IS", "-c", program]], "n1", tmp_path / "log")
         machine.wake()
         while len(log.calls) < 5:

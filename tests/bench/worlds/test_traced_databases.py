@@ -214,12 +214,6 @@ def test_what_is_not_simulated_is_refused(variant: str, options: dict[str, Any],
         simulated(variant, **options)
 
 
-def test_a_cluster_that_would_never_start_is_refused_with_the_reason() -> None:
-    pytest.importorskip("pymysql")
-    with pytest.raises(UsageError, match="galera cannot be simulated, because a joining server waits until `ss`"):
-        run("galera", world="simulated")
-
-
 @pytest.mark.slow
 def test_a_crash_quotes_only_the_lines_of_the_last_start() -> None:
     """Older lines would give one crash as many causes as there can be restarts before it."""

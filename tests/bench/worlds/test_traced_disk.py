@@ -7,13 +7,16 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import chdir, closing
 from pathlib import Path
+from random import Random
 from typing import NamedTuple
 
 import pytest
 from traced import PROGRAMS, needs_tracer
 
+from splitbrain.bench.worlds.tracer.changes import Naming
 from splitbrain.bench.worlds.tracer.disk import REMOVED
 from splitbrain.bench.worlds.tracer.power_cut import cut_power
+from splitbrain.bench.worlds.tracer.survivors import Survivors, Unsynced
 from splitbrain.bench.worlds.tracer.tracer import Slice, Tracer
 from splitbrain.nemesis.family import Family
 from splitbrain.support.units import MILLISECOND
@@ -63,7 +66,8 @@ class Machine:
     def __init__(self, tracer: Tracer, folder: Path, command: Sequence[str], *, has_journal: bool = False) -> None:
         self.tracer, self.folder = tracer, filled(folder)
         self.slices: list[Slice] = []
-        tracer.mount(0, folder.name, 1, has_journal=has_journal)
+        self.naming = Naming.JOURNAL if has_journal else Naming.DIRECTORY
+        tracer.mount(0, folder.name, 1, self.naming)
         tracer.start(0, command, folder.name, folder.with_suffix(".log"), 1)
 
     def run(self, until: Callable[[Slice], bool] = lambda _: False) -> str:
@@ -78,9 +82,14 @@ class Machine:
         return b"".join(each.output for each in self.slices).decode()
 
     def cut(self, draw: Callable[..., float] = nothing_kept, family: Family = "kill", turn: int = 2) -> Files:
+        def choose(unsynced: Unsynced) -> Survivors:
+            if family == "power":
+                return unsynced.after_power_failure(Random(draw()), turn)
+            return unsynced.after_kill(family, draw)
+
         self.tracer.kill(0)
-        changes = self.tracer.unsynced(0)
-        self.lost = cut_power(self.folder, self.folder.parent / REMOVED, changes, family, draw, turn=turn)
+        losses = cut_power(self.folder, self.folder.parent / REMOVED, self.tracer.unsynced(0), self.naming, choose)
+        self.lost = {loss.path: loss.what for loss in losses}
         return files_in(self.folder)
 
 

@@ -23,7 +23,7 @@ CASES = (
     *("sent_with_address", "sent_without_connection", "wait_for_all", "wait_for_all_until_timeout", "low_water"),
     *("half_closed", "closed_unread", "closed_with_reset", "written_after_reset", "written_after_close"),
     *("reading_shut_down", "listener_shut_down", "port_of_closed_connection", "shared_port", "listeners_at_one_port"),
-    *("wrong_end_of_pipe", "named_pipe"),
+    *("wrong_end_of_pipe", "named_pipe", "ipv6_connections", "ipv6_datagrams", "tables"),
 )
 
 
@@ -144,22 +144,37 @@ def test_the_user_s_files_in_tmp_stay_visible(size: int, is_copy: bool, host: Ho
 @pytest.mark.parametrize(
     ("program", "limit"),
     [
-        ("socket.socket(socket.AF_INET6)", "IPv6"),
+        ("print('verify failed: certificate has expired')", "date, 2030-01-01, which --date"),
         ("socket.gethostbyname('absent.invalid')", "looked up a name"),
         ("socket.socket(type=socket.SOCK_DGRAM).sendto(b'', ('239.1.1.1', 9))", "multicast"),
-        ("open('/proc/net/tcp')", "listed its sockets"),
     ],
 )
 def test_a_limit_is_named(program: str, limit: str, host: Host, tmp_path: Path) -> None:
     host.run(*PYTHON, "-c", f"import socket; {program}")
-    [sentence] = host.simulation.remarks + limits_in(tmp_path / "log")
+    [sentence] = host.simulation.remarks + limits_in(tmp_path / "log", "2030-01-01")
     assert limit in sentence
 
 
-def test_the_machine_has_no_ipv6(host: Host) -> None:
-    said = host.run(*PYTHON, "-c", "import socket; socket.socket(socket.AF_INET6)")
-    assert said.endswith("Address family not supported by protocol\n")
-    assert host.run("sh", "-c", "cat /proc/net/if_inet6 2> /dev/null") == said
+@pytest.mark.parametrize(
+    ("family", "bound", "called"), [(2, "", ADDRESS), (10, "::", "::1"), (10, "", "::ffff:7f00:1")]
+)
+def test_sockets_that_share_a_port_get_the_same_datagrams_in_each_run(
+    family: int, bound: str, called: str, tmp_path: Path
+) -> None:
+    program = f"""
+import select, socket
+workers = [socket.socket({family}, socket.SOCK_DGRAM) for _ in range(4)]
+for each in workers: each.setsockopt(1, socket.SO_REUSEPORT, 1); each.bind(({bound!r}, 53))
+for number in range(60):
+    if number == 30: workers.pop().close()
+    socket.socket({family}, socket.SOCK_DGRAM).sendto(b"?", ({called!r}, 53))
+    [ready] = select.select(workers, [], [])[0]; ready.recv(1); print(workers.index(ready), end="")
+"""
+    for _ in range(2):
+        with closing(Host(tmp_path)) as host:
+            both = host.run(*PYTHON, "-c", program)
+    assert both[:60] == both[60:]
+    assert {*both} == {*"0123"}
 
 
 def test_a_server_in_the_background_is_up_until_it_is_terminated(host: Host) -> None:

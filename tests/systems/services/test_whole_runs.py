@@ -117,7 +117,7 @@ def test_a_replay_says_that_the_simulation_was_corrected(tmp_path: Path) -> None
     del recorded["provenance"]["kernel"], recorded["test"]["task_order"]
     file.write_text(json.dumps(recorded))
     output = CliRunner().invoke(replay.command, [str(file.parent), "--runs-dir", str(tmp_path)]).output
-    assert "The simulation of services was corrected after this run was recorded" in output
+    assert "The simulation was corrected after this run was recorded" in output
 
 
 @pytest.mark.parametrize(("wrong", "hint"), [({"ready": print}, "async def"), ({"packages": "a-b"}, "no top-level")])

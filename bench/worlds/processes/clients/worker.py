@@ -33,6 +33,7 @@ from ..networks.namespaces import enter
 from ..shims import seccomp
 from ..workspace import die_with
 from .abandonment import has_leftovers, interrupt, on_interrupt
+from .openssl import draw_from_kernel
 from .session import Connector, Session
 
 FAREWELL: Final = 0.5
@@ -183,6 +184,7 @@ def move(place: Place) -> None:
         enter(place.namespaces)
         if place.address:
             socket.sethostname(place.address)  # the tracer takes this for a move
+            draw_from_kernel()
         if place.interceptor:
             seccomp.install(place.interceptor, "connects")
     except OSError as error:

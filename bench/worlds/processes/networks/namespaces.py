@@ -24,10 +24,11 @@ _NETWORK: Final = IPv4Address("198.18.0.0")
 """Set aside for tests of networks (RFC 2544): outside of the namespaces no machine should have such an address."""
 _SETTINGS: Final = {
     "net/ipv6/conf/all/disable_ipv6": "1",
+    "net/ipv6/conf/lo/disable_ipv6": "0",
     "net/ipv4/tcp_rto_max_ms": "1000",
     "net/ipv4/tcp_timestamps": "0",
 }
-"""No chatter of IPv6; and TCP tries again within a second (from Linux 6.15), so that a mended link is soon used.
+"""IPv6 only for ::1; and TCP tries again within a second (from Linux 6.15), so that a mended link is soon used.
 With time stamps TCP would discard held data as too old, because later acknowledgements have passed it."""
 
 

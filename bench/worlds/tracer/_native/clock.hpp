@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <ctime>
 
 namespace tracer {
@@ -20,11 +21,14 @@ struct SignalAction {
     Word handler, flags, restorer, mask;
 };
 
-// The code in vdso.hpp knows the offsets of the first four fields.
+// The code in vdso.hpp knows the offsets of the first seven fields.
 struct Page {
     Time now;                   // the time of the node that runs
     int64_t looks_left;         // a thread yields after so many more looks at the clock
     Time look_takes;            // the time that passes at each look
+    Time look_in_loop;          // the same after 16 looks without a call
+    int64_t looks;              // counts these
+    Word depth;                 // the stack pointer at the latest look
     Time origins[clock_count];  // the value of each clock at time 0
     timespec no_time;           // zeros, for calls that must not wait
     Word signals;               // an argument of a call that the tracer has a thread make
@@ -33,6 +37,9 @@ struct Page {
 };
 
 inline Page* page;
+
+// Whether the machine behaves as in earlier releases, for their stored runs (`Rules.has_faithful_machine`).
+inline const bool is_former = getenv("SPLITBRAIN_FORMER_MACHINE");
 
 inline Time now() { return page->now; }
 

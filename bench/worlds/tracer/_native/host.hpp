@@ -2,16 +2,16 @@
 // They are made when they are first needed, and outlast the machine's programs.
 #pragma once
 #include "container.hpp"
+#include "home.hpp"
 #include "interface.hpp"
-#include "temporary_folders.hpp"
 
 namespace tracer {
 
 constexpr uint32_t no_host = 0;  // stands for the tracer's own namespaces
 
-struct Host {
+struct Host : OwnFolders {
     Descriptor network, mounts;
-    std::vector<Descriptor> folders_in_memory;
+    Word boots = 0;
     Descriptor door, raw_socket;  // the tracer's sockets in this network (calls/connections.hpp, calls/datagrams.hpp)
 };
 
@@ -22,7 +22,7 @@ inline Descriptor own_namespace(const std::string& kind) {
     return Descriptor(check(open(("/proc/self/ns/" + kind).c_str(), O_RDONLY | O_CLOEXEC), "a namespace is lost"));
 }
 
-inline void note_own_namespaces() { hosts[no_host] = {own_namespace("net"), own_namespace("mnt")}; }
+inline void note_own_namespaces() { hosts[no_host] = {{}, own_namespace("net"), own_namespace("mnt")}; }
 
 inline bool has_network(uint32_t host) { return hosts.count(host) && hosts[host].network; }
 
@@ -53,7 +53,8 @@ inline void enter_folders(uint32_t host, const Container* container = nullptr) {
         check(chdir(workspace), "the workspace cannot be entered");
     } else {
         enter_folders(no_host);
-        hosts[host].folders_in_memory = make_temporary_folders();
+        make_temporary_folders(hosts[host]);
+        make_own_home(hosts[host]);
         hosts[host].mounts = own_namespace("mnt");
     }
     present = host;

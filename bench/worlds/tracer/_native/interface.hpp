@@ -107,8 +107,8 @@ private:
     }
 };
 
-// Programs would else find addresses of IPv6, and try them.
-inline void switch_off_ipv6() { write_file("/proc/sys/net/ipv6/conf/all/disable_ipv6", "1"); }
+// Only the loopback has an address of IPv6. Programs would try the others, which the bench does not carry.
+inline void switch_off_ipv6() { set_in_kernel("net/ipv6/conf/default/disable_ipv6", "1"); }
 
 // Moves the tracer from the network namespace `outside` to a new one. That has a loopback, and eth0 with this address.
 // If the kernel has no virtual Ethernet, the loopback gets the address.
@@ -117,6 +117,7 @@ inline void make_network(uint32_t address, const Descriptor& outside) {
     switch_off_ipv6();
     check(unshare(CLONE_NEWNET), "this machine or container allows no further network namespace");
     switch_off_ipv6();
+    set_in_kernel("net/ipv6/conf/lo/disable_ipv6", is_former ? "1" : "0");
     raise_loopback();
     if (!make_veth_pair("eth0", inet_ntoa({address}), outside)) return Interface("lo:1").set_address(address);
     Interface own("eth0");

@@ -20,7 +20,7 @@ constexpr auto workspace = "/sys/nodes";  // the tracer's working directory, wha
 
 // An ordinary user needs a user namespace for the others, and keeps the own ids in it.
 inline void unshare_namespaces() {
-    constexpr int kinds = CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC;
+    constexpr int kinds = CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS;
     constexpr auto problem = "this machine or container forbids user namespaces";
     if (unshare(kinds) == 0) return;
     auto same = [](unsigned id) { return std::to_string(id) + " " + std::to_string(id) + " 1"; };
@@ -45,6 +45,25 @@ inline void become_first_process() {
 // Stands in for sys/mount.h. With glibc before 2.36, that header does not compile after linux/fs.h.
 inline long mount(const char* source, const char* target, const char* type, unsigned long flags, const char* options) {
     return syscall(SYS_mount, source, target, type, flags, options);
+}
+
+inline Descriptor kernel_settings;  // the tracer's own way to /proc/sys, which stays writable
+
+// It is for settings of the tracer's namespaces. A kernel may lack them.
+inline void set_in_kernel(const char* name, const std::string& value) {
+    write_all(*Descriptor(openat(*kernel_settings, name, O_WRONLY | O_CLOEXEC)), value);
+}
+
+// Most of these files act on the real machine, and root may write them. Docker protects the same ones.
+inline void protect_kernel_settings() {
+    constexpr auto problem = "this machine or container forbids mounts in a namespace";
+    constexpr unsigned long read_only = MS_BIND | MS_REMOUNT | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
+    kernel_settings = Descriptor(open("/proc/sys", O_PATH | O_CLOEXEC));
+    for (auto path : {"/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus", "/proc/fs"}) {
+        if (access(path, F_OK) < 0) continue;
+        check(mount(path, path, nullptr, MS_BIND, nullptr), problem);
+        check(mount(nullptr, path, nullptr, read_only, nullptr), problem);
+    }
 }
 
 inline void mount_files() {
@@ -73,6 +92,7 @@ inline void isolate() {
     unshare_namespaces();
     become_first_process();
     mount_files();
+    protect_kernel_settings();
     raise_loopback();
 }
 

@@ -67,20 +67,24 @@ inline void show_entry(const Descriptor& real, const Descriptor& own, const std:
     if (is_shared) mount(from.c_str(), to.c_str(), nullptr, MS_BIND | MS_REC, nullptr);
 }
 
-// Moves the tracer to a new mount namespace with these folders. Returns those that a restart of the machine empties.
-inline std::vector<Descriptor> make_temporary_folders() {
+struct OwnFolders {
+    std::vector<Descriptor> own_folders;
+    std::vector<Descriptor> folders_in_memory;  // those of them that a restart of the machine empties
+};
+
+// Moves the tracer to a new mount namespace with these folders.
+inline void make_temporary_folders(OwnFolders& made) {
     constexpr auto problem = "this machine or container forbids mounts in a namespace";
     check(unshare(CLONE_NEWNS), problem);
-    std::vector<Descriptor> in_memory;
     for (auto [path, contents] : temporary_folders) {
         Descriptor real(open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
         if (!real) continue;
         check(mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777"), problem);
         Descriptor own(check(open(path, O_PATH | O_CLOEXEC), problem));
         for (const std::string& name : names_in(path_in(real))) show_entry(real, own, name, contents);
-        if (contents != Contents::temporary_files) in_memory.push_back(std::move(own));
+        if (contents != Contents::temporary_files) made.folders_in_memory.emplace_back(open(path, O_PATH | O_CLOEXEC));
+        made.own_folders.push_back(std::move(own));
     }
-    return in_memory;
 }
 
 // Removes the files below a folder, but none of another file system: those are the user's. Folders stay, because the

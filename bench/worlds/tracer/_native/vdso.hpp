@@ -22,13 +22,25 @@ vdso_look:                          # takes a clock in edi, and gives its time i
 vdso_call:
     syscall
 1:  mov 16(%r8), %rax               # a look takes time
-    add (%r8), %rax
+    test %rax, %rax
+    jnz 4f
+    cmp %rsp, 40(%r8)               # while Python loads, only looks from one depth of the stack count as a loop
+    je 4f
+    mov %rsp, 40(%r8)
+    movq $0, 32(%r8)
+4:  incq 32(%r8)
+    cmpq $16, 32(%r8)
+    jle 3f
+    cmpq $144, 32(%r8)
+    jg 3f
+    mov 24(%r8), %rax               # after 16 looks without a call, the next 128 take longer
+3:  add (%r8), %rax
     mov %rax, (%r8)
     cmp $16, %edi
     jb 2f
     mov $3, %edi                    # other numbers are clocks of processor time
 2:  mov %edi, %edi
-    add 24(%r8, %rdi, 8), %rax
+    add 48(%r8, %rdi, 8), %rax
     ret
 vdso_seconds:                       # the same, as seconds in rax and nanoseconds in rdx
     call vdso_look
@@ -117,7 +129,8 @@ struct Vdso {
 
 static_assert(offsetof(Vdso, page) == 4096 && offsetof(Vdso, page) - offsetof(Vdso, code) == 2048);
 static_assert(offsetof(Page, looks_left) == 8 && offsetof(Page, look_takes) == 16);
-static_assert(offsetof(Page, origins) == 24 && clock_count == 16);
+static_assert(offsetof(Page, look_in_loop) == 24 && offsetof(Page, looks) == 32 && offsetof(Page, depth) == 40);
+static_assert(offsetof(Page, origins) == 48 && clock_count == 16);
 
 inline int vdso_segment;
 inline ExecArguments* exec_arguments;

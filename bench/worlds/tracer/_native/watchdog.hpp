@@ -17,10 +17,19 @@ constexpr Time patience = 2 * second;               // until a node is interrupt
 // The thread's process has been killed while the tracer was working on it.
 struct Killed {};
 
-// The signal does nothing but interrupt `waitpid`.
+inline volatile sig_atomic_t has_ticked = false;
+inline std::function<void()> at_tick;  // is called once in each period in which a thread runs
+
+inline void serve_tick() {
+    if (!has_ticked) return;
+    has_ticked = false;
+    at_tick();
+}
+
+// The signal interrupts `waitpid`.
 inline void start_watchdog() {
     struct sigaction action{};
-    action.sa_handler = [](int) {};
+    action.sa_handler = [](int) { has_ticked = true; };
     itimerval period{to_timeval(watchdog_period), to_timeval(watchdog_period)};
     sigset_t alarm;
     sigemptyset(&alarm);
@@ -47,9 +56,9 @@ inline char kernel_state(const Thread& thread) {
 inline std::string kernel_call(const Thread& thread) {
     static const std::map<long, std::string> names = {
         {SYS_open, "open"},       {SYS_openat, "openat"},     {SYS_connect, "connect"},   {SYS_recvfrom, "recvfrom"},
-        {SYS_recvmsg, "recvmsg"}, {SYS_sendmsg, "sendmsg"},   {SYS_sendmmsg, "sendmmsg"}, {SYS_semop, "semop"},
-        {SYS_msgrcv, "msgrcv"},   {SYS_msgsnd, "msgsnd"},     {SYS_vmsplice, "vmsplice"}, {SYS_ioctl, "ioctl"},
-        {SYS_preadv2, "preadv2"}, {SYS_pwritev2, "pwritev2"},
+        {SYS_recvmsg, "recvmsg"}, {SYS_sendmsg, "sendmsg"},   {SYS_sendmmsg, "sendmmsg"}, {SYS_ioctl, "ioctl"},
+        {SYS_msgrcv, "msgrcv"},   {SYS_msgsnd, "msgsnd"},     {SYS_vmsplice, "vmsplice"}, {SYS_preadv2, "preadv2"},
+        {SYS_pwritev2, "pwritev2"},
     };
     long number = std::atol(read_file("/proc/" + std::to_string(thread.id) + "/syscall").c_str());
     return names.count(number) ? names.at(number) : std::to_string(number);
@@ -69,6 +78,7 @@ inline int watch(Thread& thread) {
     int status;
     while (waitpid(thread.id, &status, __WALL) < 0) {
         if (errno != EINTR) check(-1, "a thread is lost");
+        serve_tick();
         char state = kernel_state(thread);
         if (state == 'Z') throw Killed{};
         Time used = processor_time(thread.process);
@@ -80,6 +90,7 @@ inline int watch(Thread& thread) {
         is_forced = true;
         page->now += limit + watchdog_period;
     }
+    serve_tick();
     return status;
 }
 

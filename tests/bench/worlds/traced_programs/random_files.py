@@ -96,6 +96,10 @@ class Program:
     def sync(self) -> None:
         file = self.random.choice(self.files)
         self.random.choice((os.fsync, os.fdatasync))(file)
+        os.mkdir("changed")  # A sync of a directory that has not changed would commit no journal.
+        os.rmdir("changed")
+        os.fsync(folder := os.open(".", os.O_RDONLY))
+        os.close(folder)
         self.synced = file
 
 

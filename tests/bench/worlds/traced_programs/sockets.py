@@ -371,4 +371,61 @@ def named_pipe() -> None:
             print(end.read())
 
 
+def six(kind: int = socket.SOCK_STREAM, *, only: bool = False) -> socket.socket:
+    made = socket.socket(socket.AF_INET6, kind)
+    made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, only)
+    return made
+
+
+def socket_for(host: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
+    return six(kind) if ":" in host else socket.socket(type=kind)
+
+
+BOUND = (("::", False), ("::", True), ("::1", False), ("::ffff:127.0.0.1", False), ("0.0.0.0", False))
+CALLED = ("127.0.0.1", "::1", "::", "::ffff:127.0.0.1")
+
+
+def ipv6_connections() -> None:
+    def call(listener: socket.socket, host: str) -> object:
+        client = socket_for(host)
+        client.connect((host, listener.getsockname()[1]))
+        end, caller = listener.accept()
+        places = client.getsockname(), client.getpeername(), end.getsockname(), caller
+        return [place[0] for place in places], end.getsockopt(SOCKET, socket.SO_DOMAIN)
+
+    for (bound, only), host in product(BOUND, CALLED):
+        with six(only=True) if only else socket_for(bound) as listener:
+            listener.bind((bound, 0))
+            listener.listen()
+            say(f"{bound} {only} {host}", partial(call, listener, host))
+            say("bound too", partial(socket_for(host).bind, (host, listener.getsockname()[1])))
+    say("foreign", lambda: six().bind(("2001:db8::1", 0)))
+    say("mapped", lambda: six(only=True).bind(("::ffff:127.0.0.1", 0)))
+
+
+def ipv6_datagrams() -> None:
+    def ask(server: socket.socket, host: str) -> object:
+        client = socket_for(host, socket.SOCK_DGRAM)
+        client.connect((host, server.getsockname()[1]))
+        client.send(b"?")
+        if server in select.select([server, client], [], [], 5)[0]:
+            caller = server.recvfrom(9)[1]
+            server.sendto(caller[0].encode(), caller)
+        return client.recv(99)
+
+    for (bound, only), host in product(BOUND, CALLED):
+        with six(socket.SOCK_DGRAM, only=True) if only else socket_for(bound, socket.SOCK_DGRAM) as server:
+            server.bind((bound, 0))
+            say(f"{bound} {only} {host}", partial(ask, server, host))
+
+
+def tables() -> None:
+    ends = [socket.create_server(("127.0.0.1", 0)), socket.create_server(("::1", 0), family=socket.AF_INET6)]
+    ends += [socket.create_connection(each.getsockname()[:2]) for each in ends]
+    for end, name in product([*ends, ends[0].accept()[0], socket.socket()], ("tcp", "tcp6", "unix")):
+        with open(f"/proc/net/{name}", errors="replace") as table:
+            rows = [row for row in map(str.split, table) if str(os.fstat(end.fileno()).st_ino) in row]
+        print(name, [(row[1].replace(f":{end.getsockname()[1]:04X}", ""), row[2][:-5], row[3]) for row in rows])
+
+
 globals()[sys.argv[1]]()

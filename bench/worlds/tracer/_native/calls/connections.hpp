@@ -20,7 +20,7 @@ inline std::unordered_map<uint32_t, Endpoint*> joined;  // by the numbers of the
 inline void make_endpoint(Thread& thread) {
     if (int protocol = thread.argument(2); protocol && protocol != IPPROTO_TCP) throw Refusal{EPROTONOSUPPORT};
     int descriptor = execute(thread, SYS_socket, {{0, AF_UNIX}, {2, 0}});
-    if (descriptor >= 0) add_endpoint(thread, descriptor);
+    if (descriptor >= 0) add_endpoint(thread, descriptor).options[{SOL_SOCKET, SO_DOMAIN}] = thread.argument(0);
 }
 
 inline void join(Endpoint& end, uint32_t number, State state) {
@@ -68,10 +68,10 @@ inline Descriptor other_end(uint32_t host, const Descriptor& socket) {
 }
 
 // The socket gets a filler, so that it is not writable until the bench reads that: then the handshake has ended.
-inline void dial(Thread& thread, Channel& socket, Endpoint& end, Place wanted) {
+inline void dial(Thread& thread, Channel& socket, Endpoint& end, const Address& wanted) {
     static const std::string filler(send_buffer / 4 + 1, 0);
     uint32_t host = thread.process.host;
-    auto [from, to] = route(host, end.own, wanted);
+    Place to = destination(wanted, is_only_six(end)), from = source(host, end.own, to);
     if (!from.port) from.port = free_port(host);
     Descriptor near = other_end(host, socket.copy);
     uint32_t near_end = next_number(), far_end = next_number(), called = has_network(to.address) ? to.address : host;
@@ -109,7 +109,7 @@ inline void await_handshake(Thread& thread, Channel& socket, int unfinished) {
 
 // Takes the next step of a call that connects. Returns true if the connection is made; else the thread waits, and
 // repeats its call.
-inline bool has_connected(Thread& thread, Channel& socket, Endpoint& end, Place to) {
+inline bool has_connected(Thread& thread, Channel& socket, Endpoint& end, const Address& to) {
     update(socket, end);
     if (end.state == State::connecting) {
         await_handshake(thread, socket, EALREADY);
@@ -132,7 +132,7 @@ inline bool has_connected(Thread& thread, Channel& socket, Endpoint& end, Place 
 inline void connect_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     bool disconnects = load<sa_family_t>(thread, thread.argument(1)) == AF_UNSPEC;
     if (disconnects) renew(thread, socket, end);
-    if (disconnects || has_connected(thread, socket, end, load_place(thread))) answer(thread, 0);
+    if (disconnects || has_connected(thread, socket, end, load_address(thread, family_of(end)))) answer(thread, 0);
 }
 
 // Accept
@@ -152,7 +152,7 @@ inline void take_connection(Thread& thread, const Endpoint& listener) {
     inherit_options(accepted, end, listener);
     join(end, caller.number, State::connected);
     note_connection(call.host, end);
-    store_place(thread, call.from);
+    store_address(thread, address_of(call.from, family_of(end)));
 }
 
 inline void accept_at_endpoint(Thread& thread, Channel& socket, Endpoint& listener) {
@@ -165,7 +165,7 @@ inline void accept_at_endpoint(Thread& thread, Channel& socket, Endpoint& listen
 inline void name_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     bool is_own = thread.call() == SYS_getsockname;
     if (!is_own && (tcp_state(socket, end) == TCP_CLOSE || end.state != State::connected)) throw Refusal{ENOTCONN};
-    store_place(thread, is_own ? end.own : end.peer);
+    store_address(thread, address_of(is_own ? end.own : end.peer, family_of(end)));
     answer(thread, 0);
 }
 
@@ -207,14 +207,6 @@ inline void read_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     thread.wait->ready = [&end](Thread& thread, Wait&) { receive(thread, Channel(thread), end); };
 }
 
-// The address and its size that a call of sendto or sendmsg names; zeros for other calls.
-inline std::pair<Word, socklen_t> receiver_of(const Thread& thread) {
-    if (thread.call() == SYS_sendto) return {thread.argument(4), thread.argument(5)};
-    if (thread.call() != SYS_sendmsg) return {};
-    auto message = load<msghdr>(thread, thread.argument(1));
-    return {Word(message.msg_name), message.msg_namelen};
-}
-
 // TCP ignores the address of a receiver, and a local socket would refuse it.
 inline void send_without_receiver(Thread& thread, socklen_t size) {
     if (thread.call() == SYS_sendto) return void(execute(thread, SYS_sendto, {{4, 0}, {5, 0}}));
@@ -233,7 +225,9 @@ inline void send_without_receiver(Thread& thread, socklen_t size) {
 inline void write_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     auto [receiver, size] = receiver_of(thread);
     int flags = message_flags(thread);
-    if (flags & MSG_FASTOPEN && !has_connected(thread, socket, end, load_place(thread, receiver, size))) return;
+    if (flags & MSG_FASTOPEN &&
+        !has_connected(thread, socket, end, load_address(thread, family_of(end), receiver, size)))
+        return;
     if (flags & MSG_OOB) thread.node().remarks.insert("sent urgent data (MSG_OOB), which is not simulated and is lost");
     update(socket, end);
     if (end.error) throw Refusal{take_error(socket, end)};

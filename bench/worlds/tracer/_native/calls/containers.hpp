@@ -50,7 +50,7 @@ inline Descriptor detached(const Mount& wanted) {
     if (wanted.kind == "folder") return {};
     std::string source = wanted.kind == "copy" ? copy_for(wanted) : wanted.source;
     bool is_readonly = wanted.kind == "readonly";
-    unsigned flags = as_clone | O_CLOEXEC | (is_readonly ? with_mounts_below : 0);
+    unsigned flags = as_clone | O_CLOEXEC | (is_readonly || source == "/proc" ? with_mounts_below : 0);
     Descriptor tree(check(syscall(SYS_open_tree, AT_FDCWD, source.c_str(), flags), source + " cannot be mounted"));
     if (is_readonly) {
         uint64_t attributes[4] = {1};  // a `mount_attr` that sets MOUNT_ATTR_RDONLY

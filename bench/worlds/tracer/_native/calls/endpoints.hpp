@@ -104,31 +104,12 @@ inline bool give_name(const Descriptor& socket, uint32_t number) {
     return bind(*socket, LocalAddress(number).any(), sizeof(LocalAddress)) == 0;
 }
 
-// Addresses in the arguments of calls
-
-inline Place load_place(const Thread& thread, Word address, socklen_t size) {
-    if (size < sizeof(sockaddr_in)) throw Refusal{EINVAL};
-    auto given = load<sockaddr_in>(thread, address);
-    if (given.sin_family != AF_INET) throw Refusal{EAFNOSUPPORT};
-    return {given.sin_addr.s_addr, given.sin_port};
-}
-
-// The address in the second argument, whose size is in the third.
-inline Place load_place(const Thread& thread) { return load_place(thread, thread.argument(1), thread.argument(2)); }
-
-inline void store_place(const Thread& thread, Place place) {
-    if (!thread.argument(1)) return;
-    sockaddr_in address{AF_INET, place.port, {place.address}};
-    size_t room = std::min<size_t>(load<socklen_t>(thread, thread.argument(2)), sizeof address);
-    store_bytes(thread, thread.argument(1), {reinterpret_cast<char*>(&address), room});
-    store(thread, thread.argument(2), socklen_t{sizeof address});
-}
-
-// Where a packet goes to, and where it comes from if its socket has no address. "Any address" means the loopback.
-inline std::pair<Place, Place> route(uint32_t host, Place from, Place to) {
-    if (!to.address) to.address = htonl(INADDR_LOOPBACK);
-    if (!from.address) from.address = is_loopback(to.address) ? htonl(INADDR_LOOPBACK) : host;
-    return {from, to};
+// Where a packet comes from, also if its socket has no address.
+inline Place source(uint32_t host, Place own, Place to) {
+    bool is_six = to.address == loopback_six;
+    if (own.address && (own.address == loopback_six) != is_six) throw Refusal{ENETUNREACH};
+    if (!own.address) own.address = is_six ? loopback_six : is_loopback(to.address) ? htonl(INADDR_LOOPBACK) : host;
+    return own;
 }
 
 }  // namespace tracer

@@ -39,6 +39,7 @@ inline std::optional<std::string> resolver_file(const Process& process, std::str
     if (path == "/etc/nsswitch.conf") return "passwd: files\ngroup: files\nhosts: files\n";
     if (path != "/etc/hosts") return std::nullopt;
     std::string text = "127.0.0.1 localhost\n";
+    if (!is_former) text += "::1 ip6-localhost ip6-loopback\n";
     for (const HostName& each : host_names) text += inet_ntoa({each.address}) + (" " + each.name + "\n");
     return text;
 }

@@ -55,7 +55,8 @@ struct Name {
         return fstatat(*directory, name.c_str(), &found, AT_SYMLINK_NOFOLLOW) == 0;
     }
 
-    void note_change_of_directory() const {
+    void note_change_of_directory(const Thread& thread) const {
+        if (!disk) remark_if_outside(thread, "changed", directory, name);
         if (struct stat status; fstat(*directory, &status) == 0) note_change(status);
     }
 
@@ -83,8 +84,8 @@ inline bool keep_removed(const Name& name, Word change, Names& names) {
 inline void execute_naming(Thread& thread, const Name& target, const Name* source) {
     Word call = thread.call();
     if (execute(thread, call) < 0) return;
-    if (source) source->note_change_of_directory();
-    target.note_change_of_directory();
+    if (source) source->note_change_of_directory(thread);
+    target.note_change_of_directory(thread);
     if (call == SYS_mkdir || call == SYS_mkdirat || call == SYS_symlink || call == SYS_symlinkat)
         note_birth(*target.directory, target.name.c_str());
 }
@@ -142,6 +143,7 @@ inline bool truncate_path(Thread& thread, const std::string& path, Word size) {
     if (disk && is_held(thread, *disk)) return false;
     if (disk && stops_at_point(thread, *disk, "truncate", path_on(*disk, file))) return false;
     if (disk) note_truncation(thread, *disk, file, size);
+    if (!disk && access(path.c_str(), W_OK) == 0) remark_if_outside(thread, "changed", file);
     return true;
 }
 
@@ -165,13 +167,14 @@ inline void on_open_or_create(Thread& thread) {
     if (name.disk && flags & O_CREAT && stops_before_naming(thread, name)) return;
     carry_out();
     if (!name.exists()) return;
-    name.note_change_of_directory();
+    name.note_change_of_directory(thread);
     note_birth(*name.directory, name.name.c_str());
     if (struct stat file; fstatat(*name.directory, name.name.c_str(), &file, 0) == 0) free_from(file, 0);
     Names names;
     name.add_if_changed(names);
     if (names.entries.empty()) return;
     name.disk->forget(names.entries[0].after);
+    name.disk->note_allocation(names.entries[0].after);
     name.disk->add(next_change(), std::move(names));
     if (name.disk != disk_of(thread.node())) name.disk->keep_all();
 }

@@ -9,10 +9,13 @@ using Port = std::pair<uint32_t, uint16_t>;  // a machine, and a port of it
 // How a socket uses a port.
 struct Use {
     uint32_t address;
+    bool has_four, has_six;  // the versions of IP that it serves
     bool reuses_address, reuses_port, listens;
 
     Use(const Endpoint& end, uint32_t address)
         : address(address),
+          has_four(address ? address != loopback_six : !is_only_six(end)),
+          has_six(address ? address == loopback_six : family_of(end) == AF_INET6),
           reuses_address(option_of(end, SOL_SOCKET, SO_REUSEADDR)),
           reuses_port(option_of(end, SOL_SOCKET, SO_REUSEPORT)),
           listens(end.state == State::listening) {}
@@ -20,10 +23,11 @@ struct Use {
     // The rules of socket(7).
     bool is_excluded_by(const Use& other) const {
         if (address && other.address && address != other.address) return false;
+        if (!(has_four && other.has_four) && !(has_six && other.has_six)) return false;
         return !(reuses_address && other.reuses_address && !other.listens) && !(reuses_port && other.reuses_port);
     }
 
-    auto key() const { return std::tuple(address, reuses_address, reuses_port); }
+    auto key() const { return std::tuple(address, has_four, has_six, reuses_address, reuses_port); }
     bool operator<(const Use& other) const { return key() < other.key(); }
 };
 
@@ -81,7 +85,9 @@ inline void ask_about_connections(Thread& thread, Port port) {
 
 inline void bind_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     uint32_t host = thread.process.host;
-    Place place = load_place(thread);
+    Address address = load_address(thread, family_of(end));
+    Place place = place_of(address);
+    if (address.is_mapped() && is_only_six(end)) throw Refusal{EINVAL};
     if (place.address && place.address != host && !is_loopback(place.address)) throw Refusal{EADDRNOTAVAIL};
     if (end.own.port) throw Refusal{EINVAL};
     if (place.port) {
@@ -113,11 +119,20 @@ inline const Endpoint* listener_at(uint32_t host, Place place) {
     static Word turn = 0;
     for (uint32_t address : {uint32_t(place.address), uint32_t(INADDR_ANY)}) {
         std::vector<const Endpoint*> found;
-        for (const Endpoint* end : bound_to({host, uint16_t(place.port)}))
-            if (end->state == State::listening && end->own.address == address) found.push_back(end);
+        for (const Endpoint* end : bound_to({host, uint16_t(place.port)})) {
+            Use use(*end, end->own.address);
+            bool has_version = place.address == loopback_six ? use.has_six : use.has_four;
+            if (use.listens && use.address == address && has_version) found.push_back(end);
+        }
         if (!found.empty()) return found[found.size() == 1 ? 0 : Random{turn++}.next() % found.size()];
     }
     return nullptr;
+}
+
+// A listener for IPv6 alone can only be reached at ::1.
+inline std::string reached_at(const Endpoint& end) {
+    std::string address = Use(end, end.own.address).has_four ? inet_ntoa({end.own.address}) : "[::1]";
+    return address + ":" + std::to_string(ntohs(end.own.port));
 }
 
 // Places such as "0.0.0.0:80".
@@ -129,8 +144,7 @@ inline std::set<std::string> listening(const Node& node) {
     for (auto& [port, ends] : bindings)
         if (std::any_of(ends.begin(), ends.end(), is_wanted))
             for (const Endpoint* end : bound_to(port))
-                if (is_wanted(end))
-                    places.insert(inet_ntoa({end->own.address}) + (":" + std::to_string(ntohs(port.second))));
+                if (is_wanted(end)) places.insert(reached_at(*end));
     return places;
 }
 

@@ -20,6 +20,7 @@ inline const Options default_options = {
     {{IPPROTO_TCP, TCP_SYNCNT}, 6},
     {{IPPROTO_TCP, TCP_QUICKACK}, 1},
     {{IPPROTO_IP, IP_TTL}, 64},
+    {{IPPROTO_IPV6, IPV6_UNICAST_HOPS}, 64},
 };
 
 inline int option_of(const Endpoint& end, int level, int name) {
@@ -27,6 +28,9 @@ inline int option_of(const Endpoint& end, int level, int name) {
         if (auto found = options->find({level, name}); found != options->end()) return found->second;
     return 0;
 }
+
+inline int family_of(const Endpoint& end) { return option_of(end, SOL_SOCKET, SO_DOMAIN); }
+inline bool is_only_six(const Endpoint& end) { return option_of(end, IPPROTO_IPV6, IPV6_V6ONLY); }
 
 // The value that Linux keeps if a program gives this one.
 inline int accepted_value(int level, int name, int value) {
@@ -105,7 +109,8 @@ inline void set_endpoint_option(Thread& thread, Channel&, Endpoint& end) {
         end.options_of_kernel[name] = {value.begin(), value.end()};
         return note_options(end, known);
     }
-    if (level == IPPROTO_IPV6) throw Refusal{ENOPROTOOPT};
+    if (level == IPPROTO_IPV6 && family_of(end) != AF_INET6) throw Refusal{ENOPROTOOPT};
+    if (level == IPPROTO_IPV6 && name == IPV6_V6ONLY && end.own.port) throw Refusal{EINVAL};
     bool is_text = level == IPPROTO_TCP && name == TCP_CONGESTION;
     if (size < sizeof(int) && level != IPPROTO_IP && !is_text) throw Refusal{EINVAL};
     if (size >= sizeof(int))
@@ -128,7 +133,7 @@ inline std::string tcp_info_of(const Channel& socket, Endpoint& end) {
 }
 
 inline std::string option_bytes(const Channel& socket, Endpoint& end, int level, int name) {
-    if (level == IPPROTO_IPV6) throw Refusal{EOPNOTSUPP};
+    if (level == IPPROTO_IPV6 && family_of(end) != AF_INET6) throw Refusal{EOPNOTSUPP};
     if (level == IPPROTO_TCP && name == TCP_INFO) return tcp_info_of(socket, end);
     if (level == IPPROTO_TCP && name == TCP_CONGESTION) return "cubic" + std::string(11, 0);
     if (level == IPPROTO_IP && name == IP_OPTIONS) return "";

@@ -4,18 +4,12 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
+#include "addresses.hpp"
 #include "transfers.hpp"
 
 namespace tracer {
 
 constexpr int first_port = 32768, port_count = 28000;  // Linux draws from about the same range
-
-// The port is at the same place in the addresses of both families.
-union Address {
-    sockaddr any;
-    sockaddr_in four;
-    sockaddr_in6 six;
-};
 
 inline bool is_internet(const Channel& socket) {
     int family = socket.option<int>(SO_DOMAIN);
@@ -59,6 +53,7 @@ inline bool nodes_share_sockets = false;
 
 inline void connect_local_socket(Thread& thread, const Channel& socket) {
     if (execute(thread, SYS_connect) < 0) return;
+    remark_if_socket_is_outside(thread, thread.argument(1), thread.argument(2));
     pid_t listener = socket.option<ucred>(SO_PEERCRED).pid;  // 0 for the bench
     auto& own = thread.node().processes;
     auto is_listener = [&](const Process& process) { return process.id == listener; };

@@ -73,6 +73,7 @@ inline void on_fsync(Thread& thread) {
     // By chance, a file of a container that is on no disk may have the inode of one that the disk knows.
     ino_t inode = owner || !thread.process.container ? channel->status.st_ino : 0;
     bool is_directory = S_ISDIR(channel->status.st_mode);
+    if (own && (thread.call() == SYS_fsync || is_directory)) own->want_name(inode);
     if (!own || own->is_clean(inode, is_directory)) return answer(thread, 0);
     if (owner && stops_before_sync(thread, *owner, channel->copy, channel->status)) return;
     own->note_mapped_writes(inode);
@@ -97,6 +98,7 @@ inline void on_sync_file_range(Thread& thread) {
 inline void on_shared_mmap(Thread& thread) {
     Descriptor file = copy_of(thread, thread.argument(4));
     Disk* disk = disk_with(file);
+    if (thread.argument(2) & PROT_WRITE) remark_if_outside(thread, "changed", file);
     if (!disk) return;
     disk->mapped.emplace(inode_of(file), false);
     if (thread.argument(2) & PROT_WRITE) disk->watch(file);

@@ -118,6 +118,7 @@ inline void write_file_part(Thread& thread, Channel& channel) {
     if (!syncs && !disk->watched(inode)) return;
     int64_t count = execute(thread, thread.call());
     note_write_done(*disk, inode, range);
+    if ((flags & O_SYNC) == O_SYNC) disk->want_name(inode);
     if (syncs && count > 0) sync(thread, *disk, [=](Word began) { disk->finish_sync(inode, false, began); }, count);
 }
 
@@ -149,6 +150,7 @@ inline void on_fallocate(Thread& thread) {
         if (stops_at_point(thread, *disk, "extend", path_on(*disk, channel.copy))) return;
         if (allocates) require_space(*disk, channel, range);
         if (mode & ~FALLOC_FL_KEEP_SIZE) keep_file(channel.status);  // it moves bytes, or makes zeros of them
+        disk->note_allocation(channel.status.st_ino);
         if (!mode) note_truncation(thread, *disk, channel.copy, channel.status.st_size);
     }
     if (allocates && execute(thread, SYS_fallocate) == 0) reserve(channel.status, range);
@@ -158,8 +160,9 @@ inline void on_fallocate(Thread& thread) {
 inline void copy_to_file(Thread& thread, const Channel& file) {
     note_written(thread, file);
     keep_file(file.status);
-    if (Disk* disk = disk_with(file.copy); disk && fcntl(*file.copy, F_GETFL) & O_DSYNC)
-        disk->finish_sync(file.status.st_ino, false, next_change());
+    Disk* disk = disk_with(file.copy);
+    if (disk) disk->note_allocation(file.status.st_ino);
+    if (disk && fcntl(*file.copy, F_GETFL) & O_DSYNC) disk->finish_sync(file.status.st_ino, false, next_change());
 }
 
 inline void on_copy_file_range(Thread& thread) { copy_to_file(thread, Channel(thread, 2)); }

@@ -62,6 +62,7 @@ public:
     void set_paused(int64_t machine, bool is_paused) { machines_[machine].is_paused = is_paused; }
     void wake(int64_t machine) { machines_.wake(machines_[machine]); }
     void drift(int64_t machine, Time gain) { machines_.drift(machines_[machine], gain); }
+    Time time_of(int64_t machine) { return machines_[machine].clock.shows(timers_.now()); }
     void skip(int64_t machine, Time time) { add(machines_[machine].clock.shown, time); }
     void jump(int64_t machine, Time step) { add(machines_[machine].wall_origin, step); }
 

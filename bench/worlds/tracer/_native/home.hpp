@@ -1,0 +1,38 @@
+// A server's own home: it has the user's files, and its changes stay in memory. Many runtimes keep a cache there,
+// which would make the second run differ from the first.
+#pragma once
+#include "caller.hpp"
+#include "temporary_folders.hpp"
+
+namespace tracer {
+
+// An overlay would hide them.
+inline bool has_mounts_below(const Descriptor& folder) {
+    std::string path = target_of("/proc/self/fd/" + std::to_string(*folder));
+    if (path == "/") return true;
+    std::istringstream lines(read_file("/proc/self/mounts"));
+    for (std::string source, target, rest; lines >> source >> target && std::getline(lines, rest);)
+        if (target.rfind(path + "/", 0) == 0) return true;
+    return false;
+}
+
+// Replaces the link to the user's home (caller.hpp) in the present mount namespace. Where no overlay can be mounted,
+// the link stays, and outside.hpp warns of changes.
+inline void make_own_home(OwnFolders& made) {
+    const std::string home = caller_folder + "/home";
+    const std::string upper = caller_folder + "/changes", work = caller_folder + "/work";
+    Descriptor real(open(home.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    Descriptor programs(open(caller_programs.c_str(), O_PATH | O_CLOEXEC));
+    if (!real || has_mounts_below(real)) return;
+    if (mount("tmpfs", caller_folder.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, "mode=755") < 0) return;
+    for (const std::string& folder : {home, upper, work, caller_programs}) mkdir(folder.c_str(), 0755);
+    if (struct stat status; fstat(*real, &status) == 0) chmod(upper.c_str(), status.st_mode);
+    std::string options = "userxattr,lowerdir=" + path_in(real) + ",upperdir=" + upper + ",workdir=" + work;
+    bool is_mounted = mount(path_in(programs).c_str(), caller_programs.c_str(), nullptr, MS_BIND, nullptr) == 0 &&
+                      mount("overlay", home.c_str(), "overlay", 0, options.c_str()) == 0;
+    constexpr int with_mounts_below = 2;  // MNT_DETACH
+    if (!is_mounted) return void(syscall(SYS_umount2, caller_folder.c_str(), with_mounts_below));
+    made.own_folders.emplace_back(open(upper.c_str(), O_PATH | O_CLOEXEC));
+}
+
+}  // namespace tracer

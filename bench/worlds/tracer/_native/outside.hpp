@@ -1,0 +1,53 @@
+// Notices when a server changes a real file or uses a real local socket. Adapters may rely on that, so it only warns.
+#pragma once
+#include <sys/un.h>
+
+#include "calls/hosts.hpp"
+#include "disk.hpp"
+
+namespace tracer {
+
+inline std::set<Inode> logs;
+
+// The bytes of the largest file that was written to, and its machine. It may have no name, or be anywhere.
+inline std::pair<Word, std::string> largest_written;
+
+inline bool is_in_own_folder(uint32_t host, dev_t device) {
+    auto has_it = [&](const Descriptor& folder) {
+        struct stat status;
+        return fstat(*folder, &status) == 0 && status.st_dev == device;
+    };
+    return std::any_of(hosts[host].own_folders.begin(), hosts[host].own_folders.end(), has_it);
+}
+
+// `did` is what the thread does to the file, or to the entry `name` of this directory.
+inline void remark_if_outside(const Thread& thread, const char* did, const Descriptor& file, std::string name = "") {
+    constexpr size_t most_named = 3;
+    static std::map<std::string, std::set<std::string>> named;  // the paths for each deed
+    bool is_server = thread.process.host && disk_of(thread.node()) && !thread.process.container;
+    struct stat status;
+    if (!is_server || fstat(*file, &status) < 0 || !status.st_nlink || S_ISCHR(status.st_mode)) return;
+    if (logs.count({status.st_dev, status.st_ino})) return;
+    std::string path = real_path(file);
+    if (!name.empty()) path += path == "/" ? name : "/" + name;
+    bool is_of_run = path[0] != '/' || path.rfind("/sys/", 0) == 0 || path.rfind("/proc/", 0) == 0;
+    if (is_of_run || is_in_own_folder(thread.process.host, status.st_dev)) return;
+    std::replace(path.begin(), path.end(), '\n', ' ');
+    std::set<std::string>& paths = named[did];
+    if (paths.size() < most_named) paths.insert(path);
+    if (paths.count(path))
+        thread.node().remarks.insert(did + (" " + path) + ", which is outside the run: the effect is real, no fault " +
+                                     "acts on it, and a replay may differ");
+}
+
+// The thread connects or sends to the local socket with this address.
+inline void remark_if_socket_is_outside(const Thread& thread, Word address, socklen_t size) {
+    constexpr size_t start = offsetof(sockaddr_un, sun_path);
+    if (!address || size <= start || load<sa_family_t>(thread, address) != AF_UNIX) return;
+    std::string path = load_text(thread, address + start, size - start);
+    if (path.empty()) return;  // an abstract address belongs to the server's own network
+    if (path[0] != '/') path = "/proc/" + std::to_string(thread.id) + "/cwd/" + path;
+    remark_if_outside(thread, "used the socket", Descriptor(open(path.c_str(), O_PATH | O_CLOEXEC)));
+}
+
+}  // namespace tracer

@@ -1,0 +1,141 @@
+// Ends a run before its programs use up the real disk or memory. ../quotas.py has the amounts.
+// It looks in real time, and changes nothing in a run that stays within them.
+#pragma once
+#include <sys/statvfs.h>
+
+#include "calls/files.hpp"
+
+namespace tracer {
+
+constexpr Word megabyte = 1'000'000;
+
+struct Quota {
+    std::string variable;
+    Word bytes = std::stoull(getenv(variable.c_str()));
+
+    // `has` is a clause such as "n1 has used", and `what` follows the amount.
+    void require(Word used, const std::string& has, const std::string& what) const {
+        if (used <= bytes) return;
+        throw Failure(has + " more than " + std::to_string(bytes / megabyte) + " MB " + what +
+                      ", which is the limit; if it needs more, set " + variable + " (in MB)");
+    }
+};
+
+// The sum of these rows of a file in /proc, in bytes.
+inline Word memory_in(const Process& process, const char* file, std::initializer_list<std::string_view> rows) {
+    std::string text = read_file("/proc/" + std::to_string(process.id) + "/" + file);
+    Word sum = 0;
+    for (std::string_view row : rows)
+        if (size_t at = text.find(row); at != std::string::npos) sum += std::atoll(&text[at + row.size()]) << 10;
+    return sum;
+}
+
+inline Word bytes_used_on(const Descriptor& folder) {
+    struct statvfs disk {};
+    fstatvfs(*folder, &disk);
+    return (disk.f_blocks - disk.f_bfree) * disk.f_frsize;
+}
+
+// An empty file counts as a block, so that their number is bounded too. Hard links count once.
+inline Word bytes_below(const std::string& directory) {
+    constexpr int most_descriptors = 16;
+    static Word sum;
+    sum = 0;
+    auto add = [](const char*, const struct stat* file, int kind, FTW*) {
+        if (kind != FTW_NS) sum += std::max<Word>(file->st_blocks * 512 / std::max<Word>(file->st_nlink, 1), file_page);
+        return 0;
+    };
+    nftw(directory.c_str(), add, most_descriptors, FTW_PHYS);
+    return sum;
+}
+
+class Quotas {
+public:
+    // Throws a Failure that names the node and its limit.
+    void enforce(const std::map<int64_t, Node>& nodes) {
+        for (auto& [number, node] : nodes) limit_log(node);
+        spare_real_disk();
+        if (read_clock(CLOCK_MONOTONIC) < next_count_) return;
+        Time began = read_clock(CLOCK_THREAD_CPUTIME_ID);
+        limit_files();
+        limit_memory(nodes);
+        Time cost = read_clock(CLOCK_THREAD_CPUTIME_ID) - began;
+        next_count_ = read_clock(CLOCK_MONOTONIC) + std::min(100 * cost, second / 2 + 10 * cost);
+    }
+
+private:
+    static constexpr Word reserve = 50 * megabyte;  // of the real disk, for the report and for others
+
+    Quota log_{"SPLITBRAIN_MAX_LOG"}, files_{"SPLITBRAIN_MAX_FILES"}, memory_{"SPLITBRAIN_MAX_MEMORY"};
+    Descriptor workspace_{open(workspace, O_PATH | O_CLOEXEC)}, containers_{open(own_files, O_PATH | O_CLOEXEC)};
+    Time next_count_ = 0;  // counting takes about a hundredth of the time
+
+    static Time read_clock(clockid_t clock) {
+        timespec time;
+        clock_gettime(clock, &time);
+        return nanoseconds(time);
+    }
+
+    static Word free_on(const Descriptor& file) {
+        struct statvfs disk {};
+        return fstatvfs(*file, &disk) == 0 && disk.f_blocks ? disk.f_bavail * disk.f_frsize : UINT64_MAX;
+    }
+
+    static std::string owner_of(const Disk& disk) {
+        std::string path = disk.directory.substr(0, disk.directory.size() - 1);
+        return path.substr(path.rfind('/') + 1);
+    }
+
+    static std::string name(const Node& node) { return disk_of(node) ? owner_of(*disk_of(node)) : "the adapter"; }
+
+    void limit_log(const Node& node) const {
+        Word size = node.log ? size_of_file(node.log) : 0;
+        if (size > log_.bytes) std::ignore = ftruncate(*node.log, log_.bytes);
+        log_.require(size, name(node) + " has printed", "to its log");
+        if (size < reserve / 5 || free_on(node.log) > reserve) return;
+        std::ignore = ftruncate(*node.log, size / 2);  // makes room for the report
+        throw Failure("the log of " + name(node) + " has nearly filled the real disk: choose a larger --runs-dir");
+    }
+
+    // A disk that others have filled is no accident of this run, so small files are let be.
+    void spare_real_disk() const {
+        if (free_on(workspace_) > reserve) return;
+        for (auto& [number, disk] : disks)
+            if (Word bytes = bytes_below(disk.directory); bytes > reserve / 5)
+                throw Failure("the files of " + owner_of(disk) + " (" + std::to_string(bytes / megabyte) +
+                              " MB) have nearly filled the real disk: set TMPDIR to a larger one");
+    }
+
+    void limit_files() const {
+        for (auto& [number, disk] : disks)
+            files_.require(bytes_below(disk.directory), owner_of(disk) + " has written", "of files");
+        files_.require(largest_written.first, largest_written.second + " has written", "to one file");
+    }
+
+    // Pages that processes share are first counted for each of them, because that is much quicker.
+    static Word memory_of(const Node& node, Word harmless) {
+        Word files = 0, quick = 0, exact = 0;
+        if (!node.processes.empty())
+            for (const Descriptor& folder : hosts[node.processes.front().host].own_folders)
+                files += bytes_used_on(folder);
+        for (const Process& each : node.processes)
+            quick += memory_in(each, "status", {"RssAnon:", "RssShmem:", "VmSwap:"});
+        if (files + quick <= harmless) return files + quick;
+        for (const Process& each : node.processes)
+            exact += memory_in(each, "smaps_rollup", {"Pss_Anon:", "Pss_Shmem:", "SwapPss:"});
+        return files + exact;
+    }
+
+    void limit_memory(const std::map<int64_t, Node>& nodes) const {
+        Word total = bytes_used_on(containers_), most = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / 4 * 3;
+        memory_.require(total, "a container has written", "outside its volumes");
+        for (auto& [number, node] : nodes) {
+            Word used = memory_of(node, std::min(memory_.bytes, most / nodes.size()));
+            memory_.require(used, name(node) + " has used", "of memory and temporary files");
+            total += used;
+        }
+        if (total > most) throw Failure("its programs have used three quarters of this machine's memory");
+    }
+};
+
+}  // namespace tracer

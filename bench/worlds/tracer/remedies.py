@@ -1,0 +1,47 @@
+"""Says how to allow the tracer on a machine that forbids something that it needs."""
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+DOCKER: Final = " ".join(f"--security-opt {name}=unconfined" for name in ("seccomp", "apparmor", "systempaths"))
+UBUNTU: Final = "kernel.apparmor_restrict_unprivileged_userns"
+_SETTINGS: Final = (
+    ("namespace", "user.max_user_namespaces", "0", "15000"),
+    ("namespace", "kernel.unprivileged_userns_clone", "0", "1"),
+    ("namespace", UBUNTU, "1", "0"),
+    ("ptrace", "kernel.yama.ptrace_scope", "2", "1"),
+)
+"""A word of the obstacle, a setting of the kernel, the value that forbids it, and one that allows it."""
+
+
+def remedy(obstacle: str, root: Path = Path("/")) -> str:
+    """A clause such as "run `sudo sysctl …`"; "" if the obstacle is no matter of permission."""
+    if "forbids" not in obstacle:
+        return ""
+    if "ptrace" in obstacle and _setting(root, "kernel.yama.ptrace_scope") == "3":
+        return "set `kernel.yama.ptrace_scope=1` in /etc/sysctl.d, and restart the machine"
+    wrong = [
+        f"{name}={good}" for word, name, bad, good in _SETTINGS if word in obstacle and _setting(root, name) == bad
+    ]
+    sysctl = f"run `sudo sysctl {' '.join(wrong)}`" if wrong else ""
+    if options := _options_of_container(root):
+        return f"start the container with `{options}`" + (sysctl and f", and on its host {sysctl}")
+    in_docker = f"in Docker, start the container with `{DOCKER}`"
+    if "ptrace" in obstacle:
+        return sysctl or f"do not run it under a debugger or strace; {in_docker}"
+    return sysctl or f"on Ubuntu, run `sudo sysctl {UBUNTU}=0`; {in_docker}"
+
+
+def _options_of_container(root: Path) -> str:
+    if (root / "run/secrets/kubernetes.io").exists():
+        return "securityContext: {privileged: true}"
+    if (root / "run/.containerenv").exists():  # Podman
+        return DOCKER.replace("systempaths=unconfined", "unmask=ALL")
+    return DOCKER if (root / ".dockerenv").exists() else ""
+
+
+def _setting(root: Path, name: str) -> str:
+    with suppress(OSError):
+        return (root / "proc/sys" / name.replace(".", "/")).read_text().strip()
+    return ""
