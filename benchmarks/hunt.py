@@ -21,21 +21,21 @@ from known_bugs import adopt_orphans, cpu_seconds
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.aimed_jobs import TURN, AimedJobs
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
 from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import NOT_STARTED, Row
+from splitbrain.bench.campaign.search_jobs import SearchJobs
 from splitbrain.reports.sites import SiteCoverage
 
 
 def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
     plan, end = Plan(tests=(Job(test=test),)), cpu_seconds() + limit
     with TemporaryDirectory() as table:
-        jobs = AimedJobs(plan.tests, Path(table))
-        for number in count(step=1 if test.system.endswith(".yaml") else TURN):
-            job = jobs.aimed(plan.job(number))
+        jobs = SearchJobs(plan.tests, Path(table), only=("aimed", "drawn" if test.system.endswith(".yaml") else "walk"))
+        for number in count():
+            job = jobs.planned(plan.job(number))
             row = in_a_worker(replace(job, directory=str(runs / f"seed-{job.test.seed}")))
             jobs.tell(row)
             yield row

@@ -8,9 +8,10 @@ used up. These are the seconds of whole runs and of all processes, the servers i
 The servers are installed in FOLDER/servers; if one is missing, a line says how to install it. Each run adds a line to
 FOLDER/results.jsonl, so the same command goes on after an interrupt. Runs in real time are kept in FOLDER/runs.
 
-`aimed` searches as `splitbrain run --until-failure` does, with every second run aimed. Its seconds end with the
-first run that shows the symptom. They include the repeats that place other failures, which the search then avoids. An
-aimed search that was interrupted begins anew.
+`aimed` searches as `splitbrain run --until-failure` does, with aimed runs, walks and drawn runs.
+`--without` leaves out one of these kinds, or a move of aimed runs; give it a FOLDER of its own.
+The seconds end with the first run that shows the symptom. They include the repeats that place other failures,
+which the search then avoids. A search that was interrupted begins anew.
 """
 
 import ctypes
@@ -21,7 +22,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, get_args
 
 import click
 import msgspec
@@ -29,19 +30,22 @@ import symptoms
 from msgspec.structs import replace
 
 from splitbrain import RunResult, Test, run
-from splitbrain.bench.campaign.aimed_jobs import AimedJobs
+from splitbrain.bench.aiming.risks import with_aim
 from splitbrain.bench.campaign.job import Job, carry_out
 from splitbrain.bench.campaign.plan import Plan
 from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.worlds.databases.programs import versions
 from splitbrain.errors import ContractError, SplitbrainError, UsageError
+from splitbrain.nemesis.aiming.tuning import ORDER
+from splitbrain.reports.effort import RunKind
 from splitbrain.reports.failure import cause
 from splitbrain.support.processor_time import processor_time
 from splitbrain.systems.database import programs_of
 
 HERE = Path(__file__).resolve().parent
-WORLDS = {"simulated": "simulated", "local": "in real time", "aimed": "aimed and drawn"}
+WORLDS = {"simulated": "simulated", "local": "in real time", "aimed": "in a search"}
 FOUND, NOT_FINISHED = "**found**", "not finished"
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -131,7 +135,9 @@ def attempts(bug: KnownBug, world: str, folder: Path) -> list[Attempt]:
     return [each for each in stored if (each.bug, each.world) == (bug.name, world)]
 
 
-def search(bug: KnownBug, server: Server, world: str, folder: Path, limit: float, seed: int = 1) -> Iterator[Attempt]:
+def search(
+    bug: KnownBug, server: Server, world: str, folder: Path, limit: float, seed: int = 1, without: Sequence[str] = ()
+) -> Iterator[Attempt]:
     """Run the next seeds, until the bug is found or the CPU seconds are used up.
 
     Raises SplitbrainError if the server is not installed, or cannot run in this world.
@@ -141,7 +147,7 @@ def search(bug: KnownBug, server: Server, world: str, folder: Path, limit: float
     made = attempts(bug, world, folder)
     if world == "aimed" and outcome(made, limit) == NOT_FINISHED:
         test = Test(server.tested, world="simulated", seed=seed, binaries=server.binaries(home), **bug.test)
-        made = aimed_search(bug, test, limit)
+        made = aimed_search(bug, test, limit, without)
         store(made, folder)
         yield from made
     while outcome(made, limit) == NOT_FINISHED:
@@ -156,19 +162,26 @@ def store(made: Sequence[Attempt], folder: Path) -> None:
         results.write(msgspec.json.Encoder().encode_lines(made))
 
 
-def aimed_search(bug: KnownBug, test: Test, limit: float) -> list[Attempt]:
+def aimed_search(bug: KnownBug, test: Test, limit: float, without: Sequence[str] = ()) -> list[Attempt]:
     """A whole search, which knows nothing of earlier ones."""
-    plan, made = Plan(tests=(Job(test=test),)), list[Attempt]()
+    plan, made = Plan(tests=(Job(test=test, fixed=tuple(bug.test)),)), list[Attempt]()
     with TemporaryDirectory() as runs:
-        jobs = AimedJobs(plan.tests, Path(runs))
+        jobs = SearchJobs(plan.tests, Path(runs), only={*get_args(RunKind)} - {*without})
         while outcome(made, limit) == NOT_FINISHED:
-            job = jobs.aimed(plan.job(len(made)))
+            job = without_moves(jobs.planned(plan.job(len(made))), without)
             row, tried = carried_out(bug, replace(job, blames=False))
-            if job.blames and row.found_by and not tried.shows_bug:
+            if job.blames and not row.passed and not tried.shows_bug:
                 row, tried = carried_out(bug, job)
             jobs.tell(row)
             made.append(tried)
     return made
+
+
+def without_moves(job: Job, moves: Sequence[str]) -> Job:
+    aim = job.test.plan and job.test.plan.aim
+    if not aim:
+        return job
+    return replace(job, test=with_aim(job.test, moves=tuple(move for move in aim.moves if move not in moves)))
 
 
 def carried_out(bug: KnownBug, job: Job) -> tuple[Row, Attempt]:
@@ -262,9 +275,12 @@ def table(bugs: Sequence[KnownBug], folder: Path, limit: float) -> Iterator[str]
 @click.option("--limit", default=100.0, help="CPU seconds for each bug in each world.")
 @click.option("--world", "only", type=click.Choice(list(WORLDS)), help="Run only in this world.")
 @click.option("--seed", default=1, help="The first seed. A search with other seeds needs another FOLDER.")
+@click.option("--without", multiple=True, type=click.Choice([*get_args(RunKind), *ORDER]), help="Leave this out.")
 @click.argument("folder", type=click.Path(file_okay=False, resolve_path=True, path_type=Path))
 @click.argument("names", nargs=-1)
-def main(limit: float, only: str | None, seed: int, folder: Path, names: tuple[str, ...]) -> None:
+def main(
+    limit: float, only: str | None, seed: int, without: tuple[str, ...], folder: Path, names: tuple[str, ...]
+) -> None:
     known = benchmark()
     if unknown := sorted({*names} - {bug.name for bug in known.bugs}):
         raise click.UsageError(f"there is no bug {unknown[0]}: there are {', '.join(bug.name for bug in known.bugs)}")
@@ -273,7 +289,7 @@ def main(limit: float, only: str | None, seed: int, folder: Path, names: tuple[s
     for bug in bugs:
         try:
             for world in [only] if only else WORLDS:
-                for each in search(bug, known.servers[bug.server], world, folder, limit, seed):
+                for each in search(bug, known.servers[bug.server], world, folder, limit, seed, without):
                     click.echo(each, err=True)
         except SplitbrainError as error:
             click.echo(f"{bug.name}: {error}", err=True)

@@ -1,1 +1,1 @@
-"""The aimed search: it stops simulated servers at the rare steps of their files, and learns from run to run."""
+"""The search for failures of simulated servers: aimed runs, walks and drawn runs. Start at scheduler.py."""

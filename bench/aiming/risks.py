@@ -14,6 +14,7 @@ from typing import Final, Literal
 
 from msgspec.structs import replace
 
+from splitbrain.nemesis.aiming.tuning import LEAST_OPERATIONS, OTHER_SEEDS
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.plan import Aim, Move
 from splitbrain.reports.failure import fails_alike, failure_of
@@ -23,11 +24,6 @@ from ..definition.test import Test
 from ..run import RunResult
 
 Run = Callable[[Test], RunResult]
-
-LEAST_OPERATIONS: Final = 40
-"""A control with large values has as many operations as the failed run, and at least these."""
-OTHER_SEEDS: Final = 2
-"""A run without the move may pass by chance. So many further seeds are tried before a failure is called unknown."""
 
 
 @dataclass(frozen=True)

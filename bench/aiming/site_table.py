@@ -10,6 +10,7 @@ from typing import Final
 import msgspec
 
 from splitbrain.errors import RunDirectoryError
+from splitbrain.nemesis.aiming.tuning import MAY_REST, RESTING_RUNS
 from splitbrain.reports.sites import RunSites
 from splitbrain.reports.words import counted, variant
 from splitbrain.support import output_file
@@ -19,12 +20,6 @@ from ..directories.directory import explained
 from ..directories.names import SITES
 
 FORMAT: Final = 1
-MAY_REST: Final = ("partition", "power")
-RESTING_RUNS: Final = 3
-"""If a move of one of these families fails without a site, so many runs do without the family.
-
-A server with a stale read after each partition would otherwise fail in each run, before it comes to its rare sites.
-"""
 
 
 @dataclass

@@ -13,6 +13,7 @@ from msgspec.structs import asdict, replace
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError
 from splitbrain.reports.cause import alike
+from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import cause, cause_formerly, first_sign
 from splitbrain.reports.sites import RunSites
 from splitbrain.support.processor_time import processor_time
@@ -21,6 +22,9 @@ from splitbrain.support.tracebacks import line_of
 from ..aftermath import Aftermath
 from ..aiming.aimed_run import AimedRun
 from ..aiming.run_sites import sites_of
+from ..aiming.scheduler import work_of
+from ..aiming.search_run import SearchRun
+from ..aiming.walk_run import WalkRun
 from ..definition.catalogue import reading_once
 from ..definition.test import Test
 from ..driving.replay_command import command, replay_command
@@ -39,7 +43,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
     With `coverage`, its row has the arcs that the system's code took. A kept run that fails is shrunk for at most
     `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`. With `blames`, an
-    aimed run that fails is replaced by the simplest one that does so too, unless its key is among the `unplaced`.
+    aimed run or a walk that fails is replaced by the simplest one that does so too, unless its key is among the
+    `unplaced`. `fixed` names the fields of the test that the user has given, and `effort` what a search has planned.
     """
 
     number: int = 0
@@ -54,6 +59,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     wall_seconds: float | None = None
     blames: bool = False
     unplaced: tuple[str, ...] = ()
+    fixed: tuple[str, ...] = ()
+    effort: Effort | None = None
 
     @property
     def alone(self) -> bool:
@@ -91,7 +98,7 @@ class _Work:
         self._job, self._progress, self._early = job, progress, early
         self._started, self._begun, self._cpu = time.time(), time.monotonic(), processor_time()
         self._result: RunResult | None = None
-        self._aimed: AimedRun | None = None
+        self._searched: SearchRun | None = None
         self._seconds = SecondFailures()
         self._repeats = 0
 
@@ -100,7 +107,7 @@ class _Work:
         aftermath = Aftermath("the search for its place and its story", self._has_failed)
         try:
             with aftermath:
-                result = self._run_aimed() if job.blames else self._run(job.test, job.directory, tell=self._know)
+                result = self._run_and_blame() if job.blames else self._run(job.test, job.directory, tell=self._know)
                 self._result = result
                 if job.shrink_seconds:
                     shrinking = _shrink(job, result, time.monotonic() - self._begun, self._seconds)
@@ -119,13 +126,16 @@ class _Work:
         row = replace(self._row(result), others=tuple(_second(job, each) for each in others) or msgspec.UNSET)
         return replace(row, shrinking="; ".join(aftermath.notes) or shrinking) if job.shrink_seconds else row
 
-    def _run_aimed(self) -> RunResult:
-        folder = None if self._job.directory is None else Path(self._job.directory).parent
-        self._aimed = aimed = AimedRun(self._run_unkept, self._seconds, self._know, folder)
-        aimed.judge(self._job.test)
-        aimed.find_place(self._job.unplaced)
-        aimed.keep(self._run_again)
-        return aimed.result
+    def _run_and_blame(self) -> RunResult:
+        job = self._job
+        folder = None if job.directory is None else Path(job.directory).parent
+        kind = WalkRun if job.test.plan and job.test.plan.walk else AimedRun
+        self._searched = searched = kind(self._run_unkept, self._seconds, self._know, folder)
+        searched.effort = job.effort or searched.effort
+        searched.judge(job.test)
+        searched.find_place(job.unplaced)
+        searched.keep(self._run_again)
+        return searched.result
 
     def _run_unkept(self, test: Test) -> RunResult:
         return run(test, None, self._progress_of("to find the place"), Budget(*self._job.budget))
@@ -172,8 +182,11 @@ class _Work:
         return self._result is not None and bool(self._result.found_by)
 
     def _row(self, result: RunResult) -> Row:
-        """The sites of an aimed job are those of its first run, whichever repeat is its result."""
-        return self._timed(_row(self._job, result, self._aimed.sites if self._aimed else sites_of(result)))
+        job, searched = self._job, self._searched
+        row = _row(job, result, searched.sites if searched else sites_of(result))
+        if job.effort:
+            row = replace(row, effort=searched.effort if searched else replace(job.effort, work=work_of(result)))
+        return self._timed(row)
 
     def _timed(self, row: Row) -> Row:
         return replace(
@@ -186,7 +199,7 @@ class _Work:
 
 def _second(job: Job, result: RunResult) -> Repeat:
     """The row of a repeat that has failed in another way."""
-    row = replace(_row(job, result, None), directory="")
+    row = replace(_row(job, result, None), directory="", effort=msgspec.UNSET)
     return Repeat(**asdict(row), of=str(job.number), repeats="second", test=result.test)
 
 
@@ -228,6 +241,7 @@ def without_result(job: Job, grade: str, sentence: str) -> Row:
         sentence=sentence,
         command=command(test),
         plan=test.plan,
+        effort=job.effort or msgspec.UNSET,
     )
 
 
@@ -242,6 +256,7 @@ def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
     return replace(
         without_result(job, record.grade, record.sentence),
         options=result.test.options,
+        servers=result.test.servers,
         seed=result.test.seed,
         key=sign.key if sign else "",
         cause=cause(result),

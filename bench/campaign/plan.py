@@ -60,11 +60,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
             job = replace(self.tests[row.number % len(self.tests)], number=row.number, test=row.test)
         else:
             job = self.job(row.number)
-        return (
-            job
-            if row.plan is None
-            else replace(job, test=replace(job.test, seed=row.seed, options=row.options, plan=row.plan))
-        )
+        return replace(job, test=row.as_run(job.test))
 
     def left(self, done: Container[int]) -> Iterator[Job]:
         """The tests that are still to be run."""

@@ -7,18 +7,21 @@ after the tests     For each cause that was seen, the plan of its example with o
 Repeats come in rounds. Each round depends only on the rows before it, so a resumed campaign goes on where it ended.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import count
 from math import inf
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from msgspec.structs import asdict, replace
 
 from splitbrain.errors import SplitbrainError
+from splitbrain.nemesis.aiming.tuning import MOST_SCENES
 
 from ..aiming.aims import aimed, first_aim
+from ..aiming.scheduler import kinds_of
 from ..aiming.site_table import SiteTable
+from ..aiming.walks import walking
 from ..definition.test import Test
 from ..driving.preparation import plan_of
 from .causes import Cause, causes_of
@@ -131,17 +134,18 @@ def _other_seeds(watch: Watch) -> Iterator[_Wanted]:
     seeds = [FIRST_SEED + cause.repeats.tried + each for each in range(int(min(max(ROUND - done, done), most - done)))]
     if test is None or watch.is_stuck:
         if not today.alone:
-            was_aimed = bool(aim_of(example.test))
-            yield from (_Wanted(example.key, "test", place, _anew(today.test, seed, was_aimed)) for seed in seeds)
+            yield from (_Wanted(example.key, "test", place, _anew(today.test, seed, example.test)) for seed in seeds)
     elif not Job(test=test).alone or (done < ROUND and not watch.looking(cause.samples[0])):
         stored = with_plan(test)
         yield from (_Wanted(example.key, "plan", place, replace(stored, seed=seed)) for seed in seeds)
 
 
-def _anew(test: Test, seed: int, is_aimed: bool) -> Test:
+def _anew(test: Test, seed: int, example: Mapping[str, Any]) -> Test:
     """A test of today's plan in place of an example. It aims at all sites, because the example's may have moved."""
     test = replace(test, seed=seed)
-    aim = first_aim(test) if is_aimed else None
+    if example.get("plan", {}).get("walk") and "walk" in kinds_of(test):
+        return walking(test, MOST_SCENES)
+    aim = first_aim(test) if aim_of(example) else None
     return test if aim is None else aimed(test, aim, SiteTable(runs=1))
 
 

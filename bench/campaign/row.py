@@ -3,10 +3,12 @@
 from typing import Final, Literal, TypeAlias
 
 import msgspec
+from msgspec.structs import replace
 
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.assertions import Assertion
 from splitbrain.reports.cause import name_of
+from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import DOUBTED
 from splitbrain.reports.record import Grade
 from splitbrain.reports.sites import RunSites
@@ -54,7 +56,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     did not pass, because its seed alone does not repeat it. Only a job that shrinks has `shrinking`, which says why
     that ended early, and is "" if it did not. `formerly` is the cause that earlier versions gave to this run, if its
     anomaly has a more exact name now. `key` names the cause without a sentence. `others` are the repeats within the job
-    that have failed in another way; they are not stored with it.
+    that have failed in another way; they are not stored with it. Only a run of a search has an `effort`.
     """
 
     version: int = VERSION
@@ -90,6 +92,12 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     shrinking: str | msgspec.UnsetType = msgspec.UNSET
     key: str = ""
     others: "tuple[Repeat, ...] | msgspec.UnsetType" = msgspec.UNSET
+    effort: Effort | msgspec.UnsetType = msgspec.UNSET
+
+    def as_run(self, planned: Test) -> Test:
+        """The planned test with all that a search has chosen for this run."""
+        test = replace(planned, **dict(self.effort.sizes)) if self.effort else planned
+        return test if self.plan is None else replace(test, seed=self.seed, options=self.options, plan=self.plan)
 
     @property
     def exit_code(self) -> int:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from splitbrain.reports.assertions import Share, Shares
 from splitbrain.reports.branches import Branches
 from splitbrain.reports.cause import alike, name_of, title
+from splitbrain.reports.effort import Efforts
 from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.sites import RunSites, SiteCoverage
 from splitbrain.reports.tested import Tested
@@ -163,6 +164,8 @@ class Tally:
         """For each system and each kind of excused failure, the first seed with it and its warning."""
         self.sites: dict[str, SiteCoverage] = {}
         """For each simulated server, the sites of its runs."""
+        self.efforts: dict[str, Efforts] = {}
+        """For each system that a search has planned runs for, their sum."""
         self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
         self._shares: dict[str, Shares] = {}
         self._keep = max(1, keep)
@@ -183,6 +186,8 @@ class Tally:
             self._shares.setdefault(row.system, Shares()).add(row.assertions)
         if row.sites is not None:
             self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
+        if row.effort:
+            self.efforts.setdefault(row.system, Efforts()).add(row.effort)
         if row.arcs is not None:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():

@@ -6,6 +6,7 @@ from typing import Final
 
 from splitbrain.reports.assertions import Share, shares_sentence
 from splitbrain.reports.failure import EXCUSED
+from splitbrain.reports.sites import SiteCoverage
 from splitbrain.reports.summary import TONES, Line, Tone
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted as number_of
@@ -95,7 +96,7 @@ def summary(triage: Triage) -> Iterator[Line]:
         )
         yield Line("  ".join(cells).rstrip(), "dim" if place == 0 else "plain")
     yield Line("")
-    yield from totals(tally)
+    yield from totals(tally, files=True)
     yield from _causes(triage)
 
 
@@ -151,7 +152,7 @@ def tested_sentence(tested: Tested) -> str:
     return f"no failover before the heal, although faults took the leader away: {advice}; {phrase}"
 
 
-def totals(tally: Tally) -> Iterator[Line]:
+def totals(tally: Tally, *, files: bool = False) -> Iterator[Line]:
     """For each system, what its runs have tested and warned of, and the assertions and branches not reached."""
 
     def name(system: str) -> str:
@@ -159,8 +160,10 @@ def totals(tally: Tally) -> Iterator[Line]:
 
     for system, tested in sorted(tally.by_system.items()):
         yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
+    for system, efforts in sorted(tally.efforts.items()):
+        yield Line(f"{name(system)}: {efforts.sentence(tally.sites.get(system, SiteCoverage()))}")
     for system, sites in sorted(tally.sites.items()):
-        if sites.tried:
+        if files and sites.tried:
             yield Line(f"{name(system)}: {sites.sentence}")
             yield from (Line(f"  {plain(row, 1_000)}", "dim") for row in sites.rows())
     for system, (runs, example) in sorted(tally.warned.items()):

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import click
+from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
 from splitbrain.reports.overview import render_overview
@@ -19,9 +20,9 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.running.names import public
 
 from ..campaign import words
-from ..campaign.aimed_jobs import AimedJobs
 from ..campaign.code_version import changes, code_of, names_of
 from ..campaign.examples import Keeping, place_of
+from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of
 from ..campaign.markdown import markdown as markdown_of
 from ..campaign.memory import CAUSES, Memory, as_text
@@ -30,6 +31,7 @@ from ..campaign.nights import prune, recall
 from ..campaign.page import PAGE, overview, redirect_to
 from ..campaign.plan import Plan
 from ..campaign.pool import Limits, Pool
+from ..campaign.search_jobs import SearchJobs
 from ..campaign.store import ROWS, About, Store, campaigns, create, read_about
 from ..campaign.tally import Tally
 from ..campaign.triage import Triage, triage_of
@@ -163,8 +165,8 @@ def command(
 
         executor, where = Dask(cluster, limits, plan.tests), f"on {cluster}"
         at_once = executor.threads
-    aimed = AimedJobs(plan.tests, runs_dir)
     directory = resumed or create(runs_dir, about)
+    search = SearchJobs(plan.tests, runs_dir, directory)
     with Store(directory) as store:
         with explained(directory / CAUSES):
             (directory / CAUSES).unlink(missing_ok=True)  # If this sitting is killed, the file is out of date.
@@ -172,7 +174,7 @@ def command(
         tally = night.tally
         keep_failing(lambda: tally.failures)
         sitting = Sitting(
-            night, store, Keeping(directory, plan, tally, keep, shrink_seconds, at_once), aimed, max_failures, early
+            night, store, Keeping(directory, plan, tally, keep, shrink_seconds, at_once), search, max_failures, early
         )
         announce(sitting.beginning(where))
         with executor, sitting.shown():
@@ -272,10 +274,15 @@ def _name(text: str) -> str:
 def _require_same(directory: Path, now: About) -> None:
     """Raises UsageError if going on would mix results that have nothing to do with each other."""
     before = read_about(directory)
-    if before.plan.tests != now.plan.tests:
+    if _without_fixed(before.plan) != _without_fixed(now.plan):
         raise UsageError(f"{directory}: that campaign has other tests: leave out --resume to begin anew")
     for change in changes(before.provenance, now.provenance):
         raise UsageError(f"{directory}: {change}: check out the recorded version, or leave out --resume to begin anew")
+
+
+def _without_fixed(plan: Plan) -> list[Job]:
+    """Campaigns of earlier releases did not store which fields the user had given."""
+    return [replace(job, fixed=()) for job in plan.tests]
 
 
 def _origin(about: About) -> str:

@@ -12,6 +12,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import programs_of
 
+from ..aiming.sizes import SIZES
 from ..campaign.job import Job
 from ..definition import arguments, catalogue
 from ..definition.arguments import Option
@@ -63,7 +64,10 @@ class Requested:
             from ..campaign.tracing import require_traceable  # coverage.py is slow to load
 
             require_traceable(test)
-        return Job(test=test, budget=budget, pcap=self.pcap, keep_data=self.keep_data, coverage=self.coverage)
+        fixed = tuple(name for name in SIZES if self.fields.get(name) is not None)
+        return Job(
+            test=test, fixed=fixed, budget=budget, pcap=self.pcap, keep_data=self.keep_data, coverage=self.coverage
+        )
 
 
 def run_options(command: F) -> F:

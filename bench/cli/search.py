@@ -10,13 +10,13 @@ from msgspec.structs import replace
 from splitbrain.support.interrupts import PRESSES
 from splitbrain.support.processor_time import processor_time
 
-from ..campaign.aimed_jobs import AimedJobs
 from ..campaign.in_process import Here
 from ..campaign.job import Job
 from ..campaign.loop import work_off
 from ..campaign.plan import Plan, ending_early
 from ..campaign.pool import Pool
 from ..campaign.row import Row
+from ..campaign.search_jobs import SearchJobs
 from ..definition.catalogue import SYSTEMS
 from ..directories.directory import place
 from ..driving.preparation import provenance_of
@@ -47,7 +47,7 @@ class Search:
         self._here = Here(progress, self._early)
         self._processes = 1 if first.alone else jobs()
         self._began = processor_time()
-        self._aimed = AimedJobs([first] if series.until_failure else [], series.runs)
+        self._search = SearchJobs([first] if series.until_failure else [], series.runs)
 
     def run(self) -> None:
         """Raises KeyboardInterrupt after Ctrl-C, when the series has got the rows of all runs that had begun."""
@@ -56,7 +56,7 @@ class Search:
         finally:
             for row in self._early.unfinished():
                 self._tell(row)
-            self._aimed.save(last=self._series.count - 1)
+            self._search.save(last=self._series.count - 1)
 
     def _run(self) -> None:
         left = self._jobs()
@@ -65,7 +65,7 @@ class Search:
             self._in_workers(left)
             return
         for job in left:
-            work_off([job], self._here, self._tell, self._goes_on, self._aimed.aimed)
+            work_off([job], self._here, self._tell, self._goes_on, self._search.planned)
             if not self._goes_on():
                 return
             if self._workers_pay_off():
@@ -106,7 +106,7 @@ class Search:
             ) as pool:
                 try:
                     with PRESSES.held():  # Only `_goes_on` raises, because the pool is used after the interrupt.
-                        work_off(left, pool, tell, self._goes_on, self._aimed.aimed, self._aimed.is_ready)
+                        work_off(left, pool, tell, self._goes_on, self._search.planned, self._search.is_ready)
                 except KeyboardInterrupt:
                     pool.interrupt()
                     work_off((), pool, tell, self._goes_on)
@@ -128,7 +128,7 @@ class Search:
         """Where a run was kept. One that was interrupted before it had a result cannot say which name it took."""
         if row.directory:
             return [Path(row.directory)]
-        test = replace(ending_early(self._first.test), seed=row.seed, options=row.options, plan=row.plan)
+        test = row.as_run(replace(ending_early(self._first.test), seed=row.seed))
         wanted = place(self._series.runs, self._campaign, test)
         return list(wanted.parent.glob(f"{wanted.name}*"))
 
@@ -140,7 +140,7 @@ class Search:
 
     def _tell(self, row: Row) -> None:
         with PRESSES.held(), self._progress.silent():
-            self._aimed.tell(row)
+            self._search.tell(row)
             self._early.end(row)
             self._series.tell(row)
 

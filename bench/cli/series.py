@@ -85,7 +85,7 @@ class Series:
         for _, row in sorted(self._early.items()):
             self._show(row)
         if self._verbose:
-            show([*totals(self.tally), Line(counted(self.tally), "strong")])
+            show([*totals(self.tally, files=True), Line(counted(self.tally), "strong")])
             return
         unlisted = sum(max(0, count - LISTED[failed]) for failed, count in self._unpassed.items())
         elsewhere = "" if self.runs == Path("runs") else f" --runs-dir {shlex.quote(str(self.runs))}"

@@ -18,13 +18,13 @@ from splitbrain.reports.words import printable
 from splitbrain.support.interrupts import PRESSES
 
 from ..campaign import words
-from ..campaign.aimed_jobs import AimedJobs
 from ..campaign.examples import Keeping, put_in_place, remove_others
 from ..campaign.job import OUT_OF_TIME, Job
 from ..campaign.loop import Executor, work_off
 from ..campaign.night import Night
 from ..campaign.repeats import RepeatJobs
 from ..campaign.row import Repeat, Row
+from ..campaign.search_jobs import SearchJobs
 from ..campaign.store import REPEATS, Store, read_rows
 from ..directories.directory import place
 from .early_verdicts import EarlyVerdicts, early_sentence, is_certain
@@ -44,7 +44,7 @@ class Sitting:
         night: Night,
         store: Store,
         keeping: Keeping,
-        aimed: AimedJobs,
+        search: SearchJobs,
         max_failures: int | None,
         early: EarlyVerdicts,
     ) -> None:
@@ -58,12 +58,12 @@ class Sitting:
         self._repeats = RepeatJobs(night)
         self._done = set[int]()
         for row in read_rows(night.directory):
-            aimed.tell(row)
+            search.tell(row)
             self._done.add(row.number)
         self._shrinking: dict[int, str] = {}
         self._max_failures = max_failures
         self._keeping = keeping
-        self._aimed = aimed
+        self._search = search
         self._tests_ended: float | None = None
         self.problem = ""
         self._before = tally.ended
@@ -95,9 +95,9 @@ class Sitting:
             with PRESSES.held():  # until `_more` or `go_on`, so that each stored row is also counted
                 self._repeat(executor, self._repeats.examples, None)
                 self._repeat(executor, self._repeats.other_seeds, self._left())
-                jobs, aimed = map(self._placed, self._plan.left(self._done)), self._aimed
-                work_off(jobs, executor, self._tell, self._more, aimed.aimed, aimed.is_ready)
-                aimed.save()
+                jobs, search = map(self._placed, self._plan.left(self._done)), self._search
+                work_off(jobs, executor, self._tell, self._more, search.planned, search.is_ready)
+                search.save()
                 self._tests_ended = self.seconds
                 if self._keeping.examples:
                     self._repeat(executor, self._repeats.measurements, self._left())
@@ -168,7 +168,7 @@ class Sitting:
 
     def _tell(self, row: Row) -> None:
         self._done.add(row.number)
-        self._aimed.tell(row)
+        self._search.tell(row)
         self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
         self._count_seconds(row.others or ())
 

@@ -15,9 +15,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.nemesis.aiming.tuning import MOST
 from splitbrain.nemesis.fault import Fault, Trigger
 
-from ..aiming.aims import MOST
 from ..aiming.risks import Run, with_aim
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
@@ -92,7 +92,10 @@ def _stretched(test: Test, factor: int) -> Test:
         at = fault.at * factor if isinstance(fault.at, int) else replace(fault.at, after=fault.at.after * factor)
         return replace(fault, at=at, lasts=fault.lasts * factor, by=fault.by * factor)
 
-    requests = tuple(changed(each, at=each.at and each.at * factor) for each in test.requests)
+    requests = tuple(
+        changed(each, at=each.at and each.at * factor, timeout=each.timeout and each.timeout * factor)
+        for each in test.requests
+    )
     schedule = tuple(map(longer, test.schedule))
     return replace(test, time=test.time * factor, timeout=test.timeout * factor, requests=requests, schedule=schedule)
 

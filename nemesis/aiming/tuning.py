@@ -7,7 +7,63 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
+from ..plan import Move
 from ..scene import Restarted, Way
+
+# Sharing the work (bench/aiming/scheduler.py). All kinds of runs get the same work, with these exceptions.
+
+WITHOUT_NEW_SITES: Final = 3
+"""An aimed run with few new sites counts so many times. A further try of a site finds much less than the first."""
+AIMED_IN_APPLICATIONS: Final = 7
+"""An application's aimed run counts so many times, because its files are mostly those of a well-tried database."""
+WITHOUT_SITES: Final = 2
+"""If so many runs have changed no file, no further run is aimed."""
+WORK_OF_START, WORK_OF_SECOND = 25, 4
+"""The work of a server's start, and of a second of its virtual time, in operations. It fits servers in C and Go."""
+OVERLAP, LEAST_OVERLAP = 4, 2
+"""A run learns nothing from one in so many of the runs before it, and at least so many. Workers may still run these."""
+
+# The sizes of runs (bench/aiming/sizes.py)
+
+FIRST_OPERATIONS: Final = 400
+FIRST_SCENES: Final = 14
+"""The length of the first drawn run and of the first walk. The n-th is n times as long: common bugs show early."""
+MOST_SCENES: Final = 70
+"""A longer walk would save few starts, and each repeat of a failure would cost more."""
+KEYS: Final = 16
+"""The keys of a walk. A scene writes three, so a key lasts until an absent server is back."""
+LARGER_WALKS, MORE_SERVERS = 4, 5
+"""One in so many walks has so many servers. Some bugs need two absent servers, but most take much longer with five."""
+
+# The plan of an aimed run (bench/aiming/aims.py, site_table.py)
+
+MOST: Final = 16
+"""The number of aimed faults in a run. More would save starts of servers, but delay the verdict and the blame."""
+SMALL_RUNS, LARGE_RUNS = 2, 1 / 2
+"""After so many runs, this share of them has large values. These cost more, but reach compactions and new files."""
+ORDER: Final[tuple[Move, ...]] = ("depose", "idle", "burst", "restart", "lag", "blackout", "depend")
+LATER: Final = ("blackout", "depend")
+"""The moves that cost much and show few new sites. The first run of a search does without them."""
+MAY_REST: Final = ("partition", "power")
+RESTING_RUNS: Final = 3
+"""If a move of one of these families fails without a site, so many runs do without the family.
+
+A server with a stale read after each partition would otherwise fail in each run, before it comes to its rare sites.
+"""
+
+# The repeats of a failure (bench/aiming/risks.py, walk_run.py, walk_blame.py)
+
+LEAST_OPERATIONS: Final = 40
+"""A control with large values has as many operations as the failed run, and at least these."""
+OTHER_SEEDS: Final = 2
+"""A run without the move may pass by chance. So many further seeds are tried before a failure is called unknown."""
+CONTROL_OF_SIZES: Final = 200
+"""The operations of a run without faults that tries the sizes of a walk. They reach each key several times."""
+BLAMED_TAILS: Final = (2, 4, 8)
+BLAMED_SEEDS: Final = 2
+"""A failed walk is repeated with so many of its last scenes, each with so many seeds. Harm shows soon."""
+BLAMED_SCENES, SCENES_OF_START = 100, 4
+"""All these repeats may have so many scenes, and the start of each costs as much as so many."""
 
 # The scenes of a walk (bench/aiming/walks.py). A *style* takes one value of each tuple.
 

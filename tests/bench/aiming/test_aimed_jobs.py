@@ -8,11 +8,11 @@ from msgspec.structs import replace
 
 from splitbrain import RunDirectoryError, Test
 from splitbrain.bench.aiming.aims import first_aim
-from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.causes import causes_of
 from splitbrain.bench.campaign.job import Job, without_result
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.search_jobs import SearchJobs
 from splitbrain.bench.campaign.tally import Tally
 from splitbrain.bench.campaign.words import totals
 from splitbrain.bench.driving.preparation import plan_of
@@ -46,8 +46,8 @@ class Workers:
 
 
 def search(runs, workers, seeds=40):
-    plan, jobs = Plan(tests=(JOB,), seeds=seeds), AimedJobs([JOB], runs)
-    work_off(plan.left(()), workers, jobs.tell, lambda: True, jobs.aimed, jobs.is_ready)
+    plan, jobs = Plan(tests=(JOB,), seeds=seeds), SearchJobs([JOB], runs)
+    work_off(plan.left(()), workers, jobs.tell, lambda: True, jobs.planned, jobs.is_ready)
     jobs.save()
     return [job.test.plan and job.test.plan.aim for job in workers.begun]
 
@@ -74,7 +74,7 @@ def test_a_program_without_files_gets_drawn_faults(tmp_path):
 def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
     (tmp_path / "sites.json").write_text(text)
     with pytest.raises(RunDirectoryError, match=r"sites\.json.*remove it"):
-        AimedJobs([JOB], tmp_path)
+        SearchJobs([JOB], tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -124,17 +124,17 @@ def test_a_pass_says_which_operations_were_interrupted():
 
 
 def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
-    plan, jobs = Plan(tests=(JOB,)), AimedJobs([JOB], tmp_path)
-    first = jobs.aimed(plan.job(0))
+    plan, jobs = Plan(tests=(JOB,)), SearchJobs([JOB], tmp_path)
+    first = jobs.planned(plan.job(0))
     jobs.tell(replace(without_result(first, "invalid", ""), sites=RunSites(unplaced="set: lost", has_sites=True)))
-    assert (first.unplaced, jobs.aimed(plan.job(2)).unplaced) == ((), ("set: lost",))
+    assert (first.unplaced, jobs.planned(plan.job(2)).unplaced) == ((), ("set: lost",))
 
 
 @pytest.mark.parametrize(("family", "move"), [("partition", "depose"), ("power", "blackout")])
 def test_a_family_that_fails_without_a_site_rests_for_three_runs(tmp_path, family, move):
-    plan, jobs, aims = Plan(tests=(JOB,)), AimedJobs([JOB], tmp_path), []
+    plan, jobs, aims = Plan(tests=(JOB,)), SearchJobs([JOB], tmp_path), []
     for number in range(0, 14, 2):
-        job = jobs.aimed(plan.job(number))
+        job = jobs.planned(plan.job(number))
         aims.append(job.test.plan.aim)
         sites = RunSites(masked_by=family if number == 0 else "", has_sites=True)
         jobs.tell(replace(without_result(job, "valid", ""), sites=sites))

@@ -12,11 +12,11 @@ from traced import needs_tracer
 from splitbrain import Fault, Test, Trigger, load, run
 from splitbrain.bench.aiming.aims import aimed, first_aim
 from splitbrain.bench.aiming.site_table import SiteTable
-from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.in_process import Here
 from splitbrain.bench.campaign.job import Job, carry_out
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.search_jobs import SearchJobs
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.driving.preparation import prepare
 from splitbrain.bench.inquiry import snapshot
@@ -34,14 +34,14 @@ def store(flaw, **options):
 def search(flaw, runs, most, **job):
     """The rows of the aimed jobs up to the first failure. The drawn ones between them are left out."""
     plan = Plan(tests=(Job(test=store(flaw), **job),), seeds=2 * most)
-    jobs, rows = AimedJobs(plan.tests, runs), []
+    jobs, rows = SearchJobs(plan.tests, runs), []
 
     def tell(row):
         jobs.tell(row)
         rows.append(row)
 
     every_second = (job for job in plan.left(()) if job.number % 2 == 0)
-    work_off(every_second, Here(), tell, lambda: not any(row.found_by for row in rows), jobs.aimed, jobs.is_ready)
+    work_off(every_second, Here(), tell, lambda: not any(row.found_by for row in rows), jobs.planned, jobs.is_ready)
     return rows
 
 

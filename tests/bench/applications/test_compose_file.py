@@ -11,8 +11,8 @@ from splitbrain import Test, UsageError
 from splitbrain.bench.applications import compose_file
 from splitbrain.bench.applications.declare import hashes_of, system_of
 from splitbrain.bench.applications.service import Volume
-from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.campaign.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
 
 EVERYTHING = {
@@ -204,5 +204,5 @@ def test_only_the_simulator_starts_the_services(project: Path, monkeypatch: pyte
 def test_a_search_can_aim_at_the_services(project: Path) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
     job = Job(test=Test("compose.yaml", world="simulated", seed=1))
-    jobs = AimedJobs([job], project / "runs")
-    assert [number for number in range(16) if jobs.aimed(replace(job, number=number)).blames] == [7, 15]
+    jobs = SearchJobs([job], project / "runs")
+    assert [number for number in range(16) if jobs.planned(replace(job, number=number)).blames] == [7, 15]

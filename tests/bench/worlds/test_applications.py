@@ -12,8 +12,8 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, Test, UsageError, external, run
-from splitbrain.bench.campaign.aimed_jobs import AimedJobs
 from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.campaign.search_jobs import SearchJobs
 from splitbrain.bench.cli.recorded_runs import recorded_here
 from splitbrain.reports.failure import cause
 
@@ -137,5 +137,5 @@ def test_a_recorded_run_brings_its_python_path(tmp_path: Path, monkeypatch: pyte
 
 def test_an_application_is_aimed_at_in_every_eighth_run(tmp_path: Path) -> None:
     test = Test("applications:jobs", world="simulated", seed=1)
-    jobs = AimedJobs([Job(test=test)], tmp_path)
-    assert [number for number in range(17) if jobs.aimed(Job(number=number, test=test)).test.plan] == [7, 15]
+    jobs = SearchJobs([Job(test=test)], tmp_path)
+    assert [number for number in range(17) if jobs.planned(Job(number=number, test=test)).test.plan] == [7, 15]

@@ -1,0 +1,177 @@
+"""Shares the work of a search among the kinds of runs. A search asks for the `next_test`, and lets it `learn`.
+
+    aimed    stops servers at the rare steps of their files     aims.py
+    drawn    has the faults that its seed draws                 nemesis/planner.py
+    walk     changes the majority in the middle of a protocol   walks.py
+
+The next run is of the kind that has had the least work. Work is counted and not timed, and each run learns from a
+fixed number of the runs before it. So a search repeats on any machine, and with any number of workers.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis.family import KILLS
+from splitbrain.reports.effort import Effort, RunKind
+from splitbrain.reports.sites import RunSites
+from splitbrain.support.units import SECOND
+
+from ..definition.test import Test
+from ..driving.preparation import resolve
+from ..run import RunResult
+from . import sizes
+from .aims import aimed, first_aim, may_choose_faults
+from .site_table import SiteTable
+from .walks import can_walk, walking
+
+
+@dataclass(frozen=True)
+class Turn:
+    """A run that is to be made. Failures with the `unplaced` keys are not blamed, because an earlier one was."""
+
+    test: Test
+    effort: Effort
+    unplaced: tuple[str, ...] = ()
+
+
+def kinds_of(test: Test) -> tuple[RunKind, ...]:
+    """The kinds of runs that apply to a test, in the order in which a search begins with them."""
+    applies: dict[RunKind, bool] = {
+        "aimed": first_aim(test) is not None,
+        "drawn": True,
+        "walk": may_choose_faults(test) and can_walk(test),
+    }
+    return tuple(kind for kind in applies if applies[kind])
+
+
+def work_of(result: RunResult) -> int:
+    """The cost of a run, counted in operations."""
+    record, servers = result.record, result.test.servers
+    starts = servers + sum(len(each.targets) for each in record.effects if each.family in KILLS)
+    server_seconds = servers * (record.ended_at - record.started_at) // SECOND
+    return len(result.history) + tuning.WORK_OF_START * starts + tuning.WORK_OF_SECOND * server_seconds
+
+
+class Scheduler:
+    """The runs of one test, numbered from 0. `fixed` names fields that the user has given, perhaps as their defaults.
+
+    `table` has the sites that earlier searches have tried, and gets those of this one.
+    """
+
+    def __init__(self, test: Test, kinds: Sequence[RunKind], table: SiteTable, fixed: Collection[str] = ()) -> None:
+        self._table, self._first_aim = table, first_aim(test)
+        self._fixed = {*fixed, *sizes.given(test)}
+        self._ledger = _Ledger(kinds, table.tried, is_application=resolve(test)[0].fault_model.application)
+        self._kinds: list[RunKind] = []
+        """The kind of each run so far."""
+        self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
+        self._ended: dict[int, tuple[int, RunSites]] = {}
+
+    def is_ready(self, number: int) -> bool:
+        """Whether the runs have ended from which this one learns."""
+        if not all(each in self._ended for each in range(self._ledger.runs.total(), _known_to(number))):
+            return False
+        return self._kind_of(number) != "aimed" or all(each in self._ended for each in self._teachers())
+
+    def next_test(self, number: int, test: Test) -> Turn:
+        """What becomes of the test, which has the seed of this run. Runs must be ready, and come in their order."""
+        kind = self._kind_of(number)
+        earlier = len(self._runs[kind]) - 1
+        if kind == "aimed":
+            assert self._first_aim is not None
+            self._add_to_table(self._teachers())
+            return Turn(aimed(test, self._first_aim, self._table), Effort(kind), tuple(sorted(self._table.unplaced)))
+        choose = sizes.of_walk if kind == "walk" else sizes.of_drawn_run
+        chosen = choose(test, earlier, self._fixed | self._ledger.avoided)
+        test, effort = replace(test, **chosen), Effort(kind, tuple(chosen.items()))
+        if kind == "drawn":
+            return Turn(test, effort)
+        scenes = min(tuning.MOST_SCENES, tuning.FIRST_SCENES * (earlier + 1))
+        return Turn(walking(test, scenes), effort, tuple(sorted(self._ledger.failures_of_walks)))
+
+    def learn(self, number: int, work: int, sites: RunSites) -> None:
+        """A run has ended, now or in an earlier sitting of its campaign."""
+        self._ended[number] = work, replace(sites, seen=(), operations=(), interrupted=())
+
+    def final_table(self, last: float) -> SiteTable:
+        """The table with all runs up to the number `last`. No run may follow."""
+        ended = [number for number in self._ended if number <= last]
+        self._kind_of(max(ended, default=0))
+        self._add_to_table([each for each in self._runs.get("aimed", [])[self._table.runs :] if each <= last])
+        return self._table
+
+    def _kind_of(self, number: int) -> RunKind:
+        """A resumed campaign decides the kinds of its earlier runs again, and comes to the same ones."""
+        ledger = self._ledger
+        for undecided in range(len(self._kinds), number + 1):
+            for known in range(ledger.runs.total(), _known_to(undecided)):
+                ledger.add(self._kinds[known], *self._outcome(known))
+            self._kinds.append(ledger.least_served({kind: len(runs) for kind, runs in self._runs.items()}))
+            self._runs[self._kinds[-1]].append(undecided)
+        return self._kinds[number]
+
+    def _teachers(self) -> list[int]:
+        """The aimed runs that the table still needs for the latest one. The first runs wait for all before them."""
+        earlier = len(self._runs["aimed"]) - 1
+        return self._runs["aimed"][self._table.runs : earlier - earlier // tuning.OVERLAP]
+
+    def _add_to_table(self, numbers: Sequence[int]) -> None:
+        for number in numbers:
+            _, sites = self._outcome(number)
+            self._table.add(sites)
+
+    def _outcome(self, number: int) -> tuple[int, RunSites]:
+        return self._ended.get(number, (0, RunSites()))
+
+
+class _Ledger:
+    """The work that each kind has had. A run that promises little counts as several."""
+
+    def __init__(self, kinds: Sequence[RunKind], tried: Collection[str], *, is_application: bool) -> None:
+        self.runs: Counter[RunKind] = Counter()
+        self.avoided: set[str] = set()
+        """The kinds and the sizes that do not suit the system."""
+        self.failures_of_walks: set[str] = set()
+        self._kinds, self._tried = kinds, {*tried}
+        self._weight_of_aimed = tuning.AIMED_IN_APPLICATIONS if is_application else 1
+        self._work: Counter[RunKind] = Counter()
+        self._last_work: dict[RunKind, int] = {}
+        self._has_sites = False
+
+    def add(self, kind: RunKind, work: int, sites: RunSites) -> None:
+        work = work or self._expected(kind)
+        self.runs[kind] += 1
+        self.avoided.update(sites.avoided)
+        self._last_work[kind] = work
+        self._has_sites |= sites.has_sites
+        is_exhausted = kind == "aimed" and len({*sites.tried} - self._tried) < tuning.FEW
+        self._work[kind] += work * (tuning.WITHOUT_NEW_SITES if is_exhausted else 1)
+        self._tried.update(sites.tried)
+        if kind == "walk" and sites.unplaced:
+            self.failures_of_walks.add(sites.unplaced)
+        if self.runs["aimed"] and not self._has_sites and self.runs.total() >= tuning.WITHOUT_SITES:
+            self.avoided.add("aimed")
+
+    def least_served(self, begun: dict[RunKind, int]) -> RunKind:
+        """The kind that has had the least work, if the runs that have begun cost as much as those before them."""
+
+        def work(kind: RunKind) -> int:
+            so_far = self._work[kind] + (begun[kind] - self.runs[kind]) * self._expected(kind)
+            weight = self._weight_of_aimed if kind == "aimed" else 1
+            head_start = (weight - 1) * self._expected("drawn")  # so that a rare kind does not come first
+            return head_start + weight * so_far
+
+        kinds: list[RunKind] = [kind for kind in self._kinds if kind not in self.avoided]
+        return min(kinds, key=work) if kinds else "drawn"
+
+    def _expected(self, kind: RunKind) -> int:
+        return self._last_work.get(kind) or max(self._last_work.values(), default=1)
+
+
+def _known_to(number: int) -> int:
+    """The number of runs whose work decides the kind of this run. The others may still be running."""
+    return number - max(tuning.LEAST_OVERLAP, number // tuning.OVERLAP)

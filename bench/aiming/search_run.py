@@ -1,0 +1,123 @@
+"""What aimed runs and walks have in common: they hold a failure while it is repeated, and keep the best run."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection
+from dataclasses import replace as changed
+from pathlib import Path
+from shutil import rmtree
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.reports.effort import Effort
+from splitbrain.reports.failure import DOUBTED, fails_alike
+from splitbrain.reports.sites import RunSites
+
+from ..definition.test import Test, run_id
+from ..directories.directory import place
+from ..run import RunResult, store
+from ..second_failures import SecondFailures
+from .risks import Run
+from .run_sites import sites_of
+from .scheduler import work_of
+from .walk_blame import scenes_played
+
+PROOFS: Final = "excused"
+"""The folder in `runs/` for the runs that prove an excuse, or show a failure that is in doubt."""
+QUOTED: Final = 200
+"""So many characters of a failure's sentence stand in its excuse."""
+
+
+class SearchRun(ABC):
+    """`result` and `sites` are always the best that is known, so an interrupt or an error in a step loses nothing.
+
+    A failure is stored in `folder`, if there is one, and `tell` gets it before any repeat.
+    """
+
+    result: RunResult
+    effort = Effort("aimed")
+    """The caller sets the effort that the search has planned."""
+
+    def __init__(
+        self, run: Run, seconds: SecondFailures, tell: Callable[[RunResult], None], folder: Path | None = None
+    ) -> None:
+        self.sites = RunSites()
+        self._run = run
+        self._seconds = seconds
+        self._tell = tell
+        self._folder = folder
+        self._stored: Path | None = None
+        self._notes: list[str] = []
+
+    @abstractmethod
+    def judge(self, test: Test) -> None:
+        """Run the test, and decide its grade. Raises KeyboardInterrupt if Ctrl-C comes after a failure."""
+
+    @abstractmethod
+    def find_place(self, unplaced: Collection[str]) -> None:
+        """Blame a part of the run for its failure, unless the failure's key is among these."""
+
+    def keep(self, run_in: Callable[[RunResult, Path], RunResult]) -> None:
+        """Repeat a run that did not pass in a directory, for its logs and its story. It replaces the stored run."""
+        if self._folder is None or self._stored is None or self.result.grade == "interrupted":
+            return
+        _require_complete(self.result)
+        repeat = run_in(self.result, self._folder / run_id(self.result.test))
+        self._seconds.see(repeat)
+        is_alike = fails_alike(self.result, repeat) if self.result.found_by else repeat.grade != "valid"
+        if is_alike and not repeat.unwritten:
+            self._take(repeat)
+            return
+        if repeat.directory is not None:
+            rmtree(repeat.directory, ignore_errors=True)
+        _require_complete(repeat)
+        reason = "; ".join(repeat.unwritten) or f"a repeat differed, and was {repeat.grade}"
+        self._hold(self.result, f"the run has no logs and no story: {reason}")
+
+    def _counted(self, first: RunResult) -> RunResult:
+        """The search learns from the first run, whichever repeat becomes the result."""
+        self.sites = replace(sites_of(first) or RunSites(), avoided=self.sites.avoided)
+        self.effort = replace(self.effort, work=work_of(first), scenes=scenes_played(first) if first.plan.walk else 0)
+        return first
+
+    def _repeat(self, test: Test) -> RunResult:
+        repeat = self._control(test)
+        self._seconds.see(repeat)
+        return repeat
+
+    def _control(self, test: Test) -> RunResult:
+        _require_complete(self.result)
+        control = self._run(test)
+        _require_complete(control)
+        return control
+
+    def _hold(self, result: RunResult, *warnings: str) -> None:
+        """Make this the result. It is stored unless it has passed, or `_shown` has stored it."""
+        all_warnings = tuple(dict.fromkeys((*self._notes, *warnings, *result.record.warnings)))
+        result = changed(result, record=replace(result.record, warnings=all_warnings), directory=None)
+        if self._folder is not None and result.grade != "valid" and not result.record.sentence.startswith(DOUBTED):
+            self._tell(result)
+            result = store(result, self._folder / f"{run_id(result.test)}-first")
+        self._take(result)
+
+    def _take(self, result: RunResult) -> None:
+        if self._stored is not None and result.unwritten:
+            return  # The disk is full, so the stored run stays the result.
+        replaced, self._stored, self.result = self._stored, result.directory, result
+        self._tell(result)
+        if replaced is not None:
+            rmtree(replaced, ignore_errors=True)
+
+    def _avoid(self, name: str) -> None:
+        self.sites = replace(self.sites, avoided=(*self.sites.avoided, name))
+
+    def _shown(self, result: RunResult) -> str:
+        """The command that shows a run."""
+        if self._folder is not None:
+            result = store(result, place(self._folder.parent, PROOFS, result.test))
+        return result.record.command
+
+
+def _require_complete(result: RunResult) -> None:
+    if result.interrupted or result.grade == "interrupted":
+        raise KeyboardInterrupt

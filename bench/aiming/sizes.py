@@ -1,0 +1,54 @@
+"""The operations, keys, servers and clients that a search chooses for a run, unless the user has given them."""
+
+from collections.abc import Collection
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.aiming import tuning
+
+from ..definition.defaults import defaults_of
+from ..definition.test import Test
+from ..driving.preparation import deploy, resolve
+
+SIZES: Final = ("operations", "rate", "keys", "servers", "clients")
+
+
+def given(test: Test) -> list[str]:
+    """The sizes that are not the defaults of the test's system."""
+    usual = with_usual(test, SIZES)
+    return [name for name in SIZES if getattr(test, name) != getattr(usual, name)]
+
+
+def with_usual(test: Test, names: Collection[str]) -> Test:
+    """The test with the defaults of its system for these sizes."""
+    defaults = defaults_of(test.system, test.workload, test.world)
+    return replace(test, **{name: defaults.get(name) for name in names})
+
+
+def of_drawn_run(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+    """The first drawn runs are short. An application's are not, because it needs long faults."""
+    system, workload = resolve(test)
+    operations = tuning.FIRST_OPERATIONS * (earlier + 1)
+    is_free = test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
+    is_shorter = operations * workload.pace(test) < workload.lasts(test)
+    return {"operations": operations} if is_free and is_shorter and not system.fault_model.application else {}
+
+
+def of_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+    """A walk has many keys, unless the system has only one. Some later walks have more servers."""
+    sizes = {"keys": tuning.KEYS} if "keys" not in fixed and 1 < test.keys < tuning.KEYS else {}
+    if (earlier + 1) % tuning.LARGER_WALKS or "servers" in fixed or not _can_grow(test):
+        return sizes
+    sizes["servers"] = tuning.MORE_SERVERS
+    if "clients" not in fixed:
+        sizes["clients"] = max(test.clients, 2 * tuning.MORE_SERVERS)
+    if sizes.get("clients", test.clients) < tuning.MORE_SERVERS:  # Each server needs a client.
+        del sizes["servers"]
+    return sizes
+
+
+def _can_grow(test: Test) -> bool:
+    """A group may have a fixed size."""
+    larger = deploy(resolve(test)[0], replace(test, servers=tuning.MORE_SERVERS))
+    return test.servers < tuning.MORE_SERVERS == len(larger.servers)

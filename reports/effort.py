@@ -1,0 +1,51 @@
+"""The work that a search has put into each kind of run."""
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import Literal
+
+from msgspec import Struct
+
+from .sites import SiteCoverage
+from .words import counted
+
+RunKind = Literal["aimed", "drawn", "walk"]
+
+
+class Effort(Struct, frozen=True, omit_defaults=True):
+    """One run of a search, without its repeats."""
+
+    kind: RunKind
+    sizes: tuple[tuple[str, int], ...] = ()
+    """The fields of the test that the search has chosen, such as `servers`, with their values."""
+    work: int = 0
+    """Its cost, counted in operations (bench/aiming/scheduler.py). It is 0 if the run came to no result."""
+    scenes: int = 0
+
+
+@dataclass
+class Efforts:
+    """The sum of many runs."""
+
+    runs: Counter[RunKind] = field(default_factory=Counter)
+    scenes: int = 0
+    with_servers: Counter[int] = field(default_factory=Counter)
+    """The number of walks with each number of servers that the search has chosen."""
+
+    def add(self, run: Effort) -> None:
+        self.runs[run.kind] += 1
+        self.scenes += run.scenes
+        self.with_servers.update(value for name, value in run.sizes if name == "servers")
+
+    def sentence(self, sites: SiteCoverage) -> str:
+        """For example: 2 aimed runs stopped servers at 20 of 31 sites; 1 run had drawn faults."""
+        runs = self.runs
+        tried = f"{len(sites.tried):,} of {counted(len(sites.seen), 'site')}"
+        stopped = f"stopped servers at {tried}" if sites.seen else "saw no change of a file"
+        larger = "".join(f" ({walks:,} with {servers} servers)" for servers, walks in self.with_servers.items())
+        parts: dict[RunKind, str] = {
+            "aimed": f"{counted(runs['aimed'], 'aimed run')} {stopped}",
+            "walk": f"{counted(runs['walk'], 'walk')}{larger} changed the majority {counted(self.scenes, 'time')}",
+            "drawn": f"{counted(runs['drawn'], 'run')} had drawn faults",
+        }
+        return "; ".join(words for kind, words in parts.items() if runs[kind])
