@@ -3,9 +3,9 @@
     python benchmarks/hunt.py SYSTEM [--limit 60] [--seed 1] [--servers N] [--workload NAME] [-o NAME=VALUE]...
         [--binary PROGRAM=PATH]... [--faults NAMES]
 
-A server gets only the aimed runs of `splitbrain run --until-failure`, and a compose file gets all runs. The search goes
+A server gets the aimed runs and walks of `splitbrain run --until-failure`, and a compose file all runs. The search goes
 on after a failure, and keeps each failed run. Its seconds include the servers, and the repeats that place a failure.
-Faults without kills and power failures, such as `--faults corruption,partition`, are drawn and not aimed.
+With `--faults`, runs with drawn faults take part too, because only these have faults such as `corruption`.
 """
 
 from collections import Counter
@@ -33,7 +33,8 @@ from splitbrain.reports.sites import SiteCoverage
 def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
     plan, end = Plan(tests=(Job(test=test),)), cpu_seconds() + limit
     with TemporaryDirectory() as table:
-        jobs = SearchJobs(plan.tests, Path(table), only=("aimed", "drawn" if test.system.endswith(".yaml") else "walk"))
+        draws = test.system.endswith(".yaml") or test.faults != "swarm"
+        jobs = SearchJobs(plan.tests, Path(table), only=("aimed", "walk", "drawn") if draws else ("aimed", "walk"))
         for number in count():
             job = jobs.planned(plan.job(number))
             row = in_a_worker(replace(job, directory=str(runs / f"seed-{job.test.seed}")))

@@ -25,7 +25,7 @@ EXCUSED: Final = "excused: "
 """The start of a warning that gives the reason why a failure does not count. Such a warning is always printed."""
 DOUBTED: Final = "it fails only with "
 """The start of the sentence of a run that is unknown, because its failure may be due to a risky move of the search."""
-UNWEIGHED: Final = "the search had skipped time or used large values, and no repeat has ruled these out as the cause"
+UNWEIGHED: Final = "the search had skipped time or chosen larger sizes, and no repeat has ruled that out as the cause"
 
 
 class Graded(Protocol):

@@ -55,9 +55,18 @@ def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:
         yield _startable(scenes[len(scenes) // 2 :]), seed
     if len(scenes) < len(whole):
         yield scenes, seed
-    for place in range(len(scenes)) if 1 < len(scenes) <= max(tuning.BLAMED_TAILS) else ():
+    if len(scenes) > max(tuning.BLAMED_TAILS) + 1:
+        return
+    for most in tuning.BLAMED_WRITES:
+        if (lighter := tuple(_with_writes(each, most) for each in scenes)) != scenes:
+            yield lighter, seed
+    for place in range(len(scenes)) if len(scenes) > 1 else ():
         if len(fewer := _startable(scenes[:place] + scenes[place + 1 :])) < len(scenes):
             yield fewer, seed
+
+
+def _with_writes(scene: Scene, most: int) -> Scene:
+    return replace(scene, writes=min(scene.writes, most), stranded=min(scene.stranded, most))
 
 
 def _startable(scenes: Scenes) -> Scenes:

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis.aiming import tuning
 from splitbrain.reports.effort import Effort
-from splitbrain.reports.failure import EXCUSED, failure_of
+from splitbrain.reports.failure import EXCUSED, UNWEIGHED, failure_of
 from splitbrain.reports.words import clipped
 
 from ..definition.test import Test
@@ -42,13 +42,14 @@ class WalkRun(SearchRun):
             self.judge(self._give_up(choices[0], test, str(error), command(_without_faults(test))))
             return
         if result.found_by and choices:
-            self._hold(result, *self._advice(test))
-            if proof := self._proof_of_limit(test):
+            self._hold(result, UNWEIGHED)
+            if (proof := self._proof_of_limit(test)) is not None:
                 self.judge(self._give_up(choices[0], test, proof.record.sentence, self._shown(proof)))
-        elif _has_tested_little(result):
+                return
+        if _has_tested_little(result):
             self._replace(result)
         else:
-            self._hold(result)
+            self._hold(result, *self._advice(result))
 
     def find_place(self, unplaced: Collection[str]) -> None:
         failure = failure_of(self.result)
@@ -56,7 +57,7 @@ class WalkRun(SearchRun):
             return
         self.sites = replace(self.sites, unplaced=failure.key)
         if failure.key not in unplaced:
-            self._hold(blame_scenes(self.result, self._repeat), *self._advice(self.result.test))
+            self._hold(blame_scenes(self.result, self._repeat), *self._advice(self.result))
 
     def _proof_of_limit(self, test: Test) -> RunResult | None:
         """A run without faults that fails as the walk did, if one with the usual sizes passes."""
@@ -90,8 +91,9 @@ class WalkRun(SearchRun):
         self.effort = Effort("drawn")
         self._hold(self._counted(self._run(drawn)))
 
-    def _advice(self, test: Test) -> tuple[str, ...]:
-        if "servers" not in dict(self.effort.sizes):
+    def _advice(self, result: RunResult) -> tuple[str, ...]:
+        test = result.test
+        if not result.found_by or "servers" not in dict(self.effort.sizes):
             return ()
         usual = with_usual(test, ["servers"]).servers
         return (f"the search has chosen {test.servers} servers; if the system needs exactly {usual}, give --servers",)

@@ -23,7 +23,8 @@ def can_walk(test: Test) -> bool:
     system, _ = resolve(test)
     groups, model = deploy(system, test).groups, system.fault_model
     is_cluster = 3 <= len(groups) <= test.clients and len({*groups.values()}) == 1
-    return is_cluster and model.failover != 0 and not model.application and "partition" in _families(test)
+    is_asked = system.database is None or all(group.clients for group in system.database.groups.values())
+    return is_cluster and is_asked and model.failover != 0 and not model.application and "partition" in _families(test)
 
 
 def walking(test: Test, scenes: int) -> Test:

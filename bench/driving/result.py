@@ -10,6 +10,7 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.record import Crash, Finding, RunRecord
+from splitbrain.reports.scenes import place_of_walk
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.sites import faults_at_place, place_sentence
 from splitbrain.systems.system import Deployment, System
@@ -77,6 +78,7 @@ def record_of(
         tested=measured.tested,
         objection=of_world or objection,
         assertions=played.world.assertions,
+        place=place_of_walk(summary.changes) if grade in ("invalid", "crashed") else "",
         cut_short=bool(played.interrupted),
     )
 

@@ -19,6 +19,7 @@ from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Unit
 from splitbrain.nemesis.scene import Scene
+from splitbrain.reports.scenes import Change
 from splitbrain.systems.system import FaultModel
 
 from ..definition.test import Test
@@ -32,13 +33,14 @@ Attempt = Generator[Until, None, bool]
 
 
 class WalkCourse(SteppedCourse):
-    """The world tells `count` of the packets."""
+    """The world tells `count` of the packets. `changes` are the ends of the scenes so far."""
 
     def __init__(
         self, test: Test, scenes: Sequence[Scene], model: FaultModel, requests: WalkRequests, first: int
     ) -> None:
         super().__init__(test, requests, first, 2 * model.failover if model.failover else tuning.PATIENCE)
         self.count = PacketCount()
+        self.changes: list[Change] = []
         self._scenes, self._requests, self._timeout = scenes, requests, test.timeout
         self._absent: dict[str, int] = {}
         """The servers that are away, in the order in which they left, each with its fault."""
@@ -77,12 +79,12 @@ class WalkCourse(SteppedCourse):
     def _serve(self, scene: Scene) -> Attempt:
         """Wait for a leader, read what the last faults may have harmed, and write."""
         requests = self._requests
-        if not (yield from self._until_served(requests.read, self._asked)):
+        if not (yield from self._until_served(requests.read, self._present)):
             return False
         yield from self._read_owed()
         if not scene.keeps_key:
             requests.change_key()
-        if not (yield from self._until_served(requests.write, self._asked)):
+        if not (yield from self._until_served(requests.write, self._present)):
             return False
         self._longest_wait = max(self._longest_wait, self._now - self._changed_at)
         if not scene.keeps_key:  # A leader's first entry takes the place of stranded ones, so it must stay visible.
@@ -93,6 +95,13 @@ class WalkCourse(SteppedCourse):
             requests.read(server, None)
         yield from self._sleep(requests.latency + tuning.LEAST_TIMEOUT)
         return True
+
+    def _strand_writes(self, scene: Scene, leaver: str) -> None:
+        """No answer can come, so a client waits only until the server has taken its write."""
+        if scene.stranded and not scene.keeps_key:
+            self._requests.change_key()
+        for _ in range(scene.stranded):
+            self._requests.write(leaver, min(self._timeout, 2 * self._requests.latency + tuning.LEAST_TIMEOUT))
 
     def _until_served(self, ask: Callable[[str, int | None], Errand], servers: Sequence[str]) -> Attempt:
         """Ask one server after the other. Requests cost CPU time, so they get rarer during a long election."""
@@ -114,13 +123,13 @@ class WalkCourse(SteppedCourse):
     def _read_owed(self) -> Steps:
         """The second round has the keys in which servers have differed, and those of clients that had to reconnect."""
         for _ in range(2):
-            reads = (self._requests.read_owed(server, self._short) for server in self._asked)
+            reads = (self._requests.read_owed(server, self._short) for server in self._present)
             yield from self._finish([errand for errands in reads for errand in errands])
 
     def _read_everywhere(self) -> Steps:
         """A server that answers only while it leads is not waited for longer than an election takes."""
         self._patience = self._election
-        for server in self._asked:
+        for server in self._present:
             yield from self._until_served(self._requests.read, [server])
         yield from self._read_owed()
 
@@ -170,24 +179,24 @@ class WalkCourse(SteppedCourse):
     def _change(self, scene: Scene) -> None:
         leader, follower = self._talkers()
         leaver, survivor = (leader, follower) if scene.leaves == "leader" else (follower, leader)
-        servers, absent = self.count.servers, [*self._absent]
-        returner = absent[0 if scene.returns == "first" else -1] if absent else survivor
         self._requests.forget()
         self._changed_at = self._now
-        if len(absent) >= max(1, (len(servers) - 1) // 2):
-            self._outbox.append(Undo(self._absent.pop(returner)))
-        # The fault model counts a server as down until it serves again.
-        all_run = all(each.up and not each.tries and not each.blocked for each in servers.values())
-        if all_run and scene.restarts != "nobody":
-            restarted = {"survivor": survivor, "absent": returner, "all": "all"}[scene.restarts]
-            self._restart(restarted, loses_power=scene.loses_power)
+        returner = self._make_room(scene)
+        restarted = self._restart(scene, survivor, returner)
         way = scene.by if self._may_stop_another(returner) else "partition"
         shape = "isolate" if way == "partition" else ""
         self._absent[leaver] = self._inject(family=way, shape=shape, on=leaver, lasts=UNTIL_UNDONE)
-        if scene.stranded and not scene.keeps_key:
-            self._requests.change_key()
-        for _ in range(scene.stranded):
-            self._requests.write(leaver, min(self._timeout, 2 * self._requests.latency + tuning.LEAST_TIMEOUT))
+        self._strand_writes(scene, leaver)
+        packets = len(self.count.packets)
+        self.changes.append(Change(packets, bool(scene.writes), leaver, way, returner, restarted, scene.loses_power))
+
+    def _make_room(self, scene: Scene) -> str:
+        """Bring a server back if a whole minority is absent. Returns its name, or ""."""
+        if len(self._absent) < self._minority:
+            return ""
+        returner = [*self._absent][0 if scene.returns == "first" else -1]
+        self._outbox.append(Undo(self._absent.pop(returner)))
+        return returner
 
     def _talkers(self) -> list[str]:
         """The two servers of the last packet, the leader first. Without a packet, any two."""
@@ -200,13 +209,18 @@ class WalkCourse(SteppedCourse):
         stopped = [
             name for name, each in servers.items() if not each.up or each.tries or (each.blocked and name != returner)
         ]
-        return len(stopped) < (len(servers) - 1) // 2
+        return len(stopped) < self._minority
 
-    def _restart(self, on: str, *, loses_power: bool) -> None:
-        if loses_power:
-            self._inject(family="power", on=on, delay=tuning.AT_ONCE, lasts=tuning.QUICK_RESTART)
+    def _restart(self, scene: Scene, survivor: str, returner: str) -> str:
+        """Returns who restarts, or "". For the fault model, a server is down until it serves again."""
+        restarted = {"nobody": "", "survivor": survivor, "absent": returner, "all": "all"}[scene.restarts]
+        if not restarted or any(not each.up or each.tries or each.blocked for each in self.count.servers.values()):
+            return ""
+        if scene.loses_power:
+            self._inject(family="power", on=restarted, delay=tuning.AT_ONCE, lasts=tuning.QUICK_RESTART)
         else:
-            self._inject(family="kill", on=on, lasts=tuning.QUICK_RESTART)
+            self._inject(family="kill", on=restarted, lasts=tuning.QUICK_RESTART)
+        return restarted
 
     def _bring_all_back(self) -> Steps:
         self._outbox += map(Undo, self._absent.values())
@@ -221,18 +235,17 @@ class WalkCourse(SteppedCourse):
         return server.up and server.believes() in PRIMARY_ROLES
 
     @property
+    def _minority(self) -> int:
+        return (len(self.count.servers) - 1) // 2
+
+    @property
     def _present(self) -> list[str]:
         return [name for name in self.count.servers if name not in self._absent]
 
     @property
-    def _asked(self) -> list[str]:
-        """The present servers that have a client."""
-        return [name for name in self._present if name in self._requests.owed.contacts]
-
-    @property
     def _serving(self) -> list[str]:
         """The present servers that have served since the last change."""
-        return [name for name in self._asked if self._requests.served_at.get(name, -1) >= self._changed_at]
+        return [name for name in self._present if self._requests.served_at.get(name, -1) >= self._changed_at]
 
     @property
     def _election(self) -> int:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.reports.record import Crash, Finding, Liveness
+from splitbrain.reports.scenes import Change
 
 from ..worlds.world import WorldRecord
 
@@ -39,6 +40,8 @@ class Summary:
     """The number of the first operation of the final requests, if the run came to them."""
     timeouts: Mapping[int, int] = field(default_factory=dict)
     """For each operation that was given up after a timeout of its own request, that timeout."""
+    changes: tuple[Change, ...] = ()
+    """The ends of the scenes of a walk."""
 
 
 @dataclass(frozen=True)

@@ -85,6 +85,7 @@ def keep_smallest(
         shrunk.minimal,
         blamed=0 if result.plan.aim is None else len(result.plan.aim.blamed),
         carried_on=carried_on,
+        place=f"before shrinking, {result.record.place}" if result.plan.walk and result.record.place else "",
     )
     has_time_for_trials = finished and monotonic() - wall_start < wall_seconds / 2
     small = run(test, where, recording=recording, trials=has_time_for_trials)

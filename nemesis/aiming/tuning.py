@@ -62,6 +62,8 @@ CONTROL_OF_SIZES: Final = 200
 BLAMED_TAILS: Final = (2, 4, 8)
 BLAMED_SEEDS: Final = 2
 """A failed walk is repeated with so many of its last scenes, each with so many seeds. Harm shows soon."""
+BLAMED_WRITES: Final = (1, 10)
+"""A short walk is repeated with at most so many writes in each scene."""
 BLAMED_SCENES, SCENES_OF_START = 100, 4
 """All these repeats may have so many scenes, and the start of each costs as much as so many."""
 

@@ -32,16 +32,15 @@ def store(flaw, **options):
 
 
 def search(flaw, runs, most, **job):
-    """The rows of the aimed jobs up to the first failure. The drawn ones between them are left out."""
-    plan = Plan(tests=(Job(test=store(flaw), **job),), seeds=2 * most)
-    jobs, rows = SearchJobs(plan.tests, runs), []
+    """The rows of the aimed jobs up to the first failure."""
+    plan = Plan(tests=(Job(test=store(flaw), **job),), seeds=most)
+    jobs, rows = SearchJobs(plan.tests, runs, only=["aimed"]), []
 
     def tell(row):
         jobs.tell(row)
         rows.append(row)
 
-    every_second = (job for job in plan.left(()) if job.number % 2 == 0)
-    work_off(every_second, Here(), tell, lambda: not any(row.found_by for row in rows), jobs.planned, jobs.is_ready)
+    work_off(plan.left(()), Here(), tell, lambda: not any(row.found_by for row in rows), jobs.planned, jobs.is_ready)
     return rows
 
 

@@ -205,4 +205,4 @@ def test_a_search_can_aim_at_the_services(project: Path) -> None:
     write(project, {"compose.yaml": "services: {app: {build: ., command: x}}", **DRIVER})
     job = Job(test=Test("compose.yaml", world="simulated", seed=1))
     jobs = SearchJobs([job], project / "runs")
-    assert [number for number in range(16) if jobs.planned(replace(job, number=number)).blames] == [7, 15]
+    assert [number for number in range(8) if jobs.planned(replace(job, number=number)).blames] == [6]

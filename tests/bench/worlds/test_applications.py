@@ -8,14 +8,16 @@ from pathlib import Path
 from typing import Any
 
 import applications
+import msgspec
 import pytest
 from traced import needs_tracer
 
 from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, Test, UsageError, external, run
-from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.campaign.job import Job, without_result
 from splitbrain.bench.campaign.search_jobs import SearchJobs
 from splitbrain.bench.cli.recorded_runs import recorded_here
 from splitbrain.reports.failure import cause
+from splitbrain.reports.sites import RunSites
 
 SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s"}
 
@@ -138,4 +140,10 @@ def test_a_recorded_run_brings_its_python_path(tmp_path: Path, monkeypatch: pyte
 def test_an_application_is_aimed_at_in_every_eighth_run(tmp_path: Path) -> None:
     test = Test("applications:jobs", world="simulated", seed=1)
     jobs = SearchJobs([Job(test=test)], tmp_path)
-    assert [number for number in range(17) if jobs.planned(Job(number=number, test=test)).test.plan] == [7, 15]
+    aimed = []
+    for number in range(17):
+        job = jobs.planned(Job(number=number, test=test))
+        sites = RunSites(tried=tuple(f"site {number}.{each}" for each in range(9) if job.blames), has_sites=True)
+        jobs.tell(msgspec.structs.replace(without_result(job, "valid", ""), sites=sites))
+        aimed += [number] * job.blames
+    assert aimed == [6, 14]

@@ -1,0 +1,38 @@
+"""The place of a failed walk in words: at which packets its servers left."""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from splitbrain.nemesis.scene import Way
+
+from .words import counted
+
+MOST_TOLD: Final = 6
+"""A longer walk has no place, because most of its scenes have nothing to do with the failure."""
+
+_LEFT: Final[dict[Way, str]] = {"partition": "was cut off", "kill": "was killed", "pause": "was paused"}
+
+
+class Change(NamedTuple):
+    """The end of a scene, as it happened. Names are those of servers, or "". `restarted` may be "all"."""
+
+    packets: int
+    is_in_write: bool
+    leaver: str
+    way: Way
+    returner: str
+    restarted: str
+    loses_power: bool
+
+    @property
+    def words(self) -> str:
+        """For example: 5 packets later n2 was cut off, n3 came back, n1 restarted."""
+        when = f"{counted(self.packets, 'packet')} {'into a write' if self.is_in_write else 'later'}"
+        who = "all servers" if self.restarted == "all" else self.restarted
+        restart = who and f"{who} {'lost power and ' * self.loses_power}restarted"
+        events = (f"{self.leaver} {_LEFT[self.way]}", self.returner and f"{self.returner} came back", restart)
+        return f"{when} {', '.join(filter(None, events))}"
+
+
+def place_of_walk(changes: Sequence[Change]) -> str:
+    return "; ".join(change.words for change in changes) if len(changes) <= MOST_TOLD else ""

@@ -1,0 +1,67 @@
+"""A replica applies a wrong entry and then catches up. Clients must see its wrong value before it is overwritten."""
+
+from random import Random
+
+import pytest
+
+from splitbrain import Fault, Test, Unit
+from splitbrain.bench.definition.generators import Context, Request, Update
+from splitbrain.bench.driving.key_guard import FreeKeys, GuardReads, KeyGuard
+from splitbrain.bench.driving.owed_reads import OwedReads
+from splitbrain.bench.workloads.register import reads_and_writes
+from splitbrain.histories.event import Completion, Invocation
+from splitbrain.support.units import MILLISECOND
+
+SERVERS, THREADS = ("n1", "n2", "n3"), (0, 1, 2)
+CUT = Unit(fault=Fault(unit=0, family="partition", at=0, lasts=1), chosen=("n3",))
+
+
+class Clients:
+    def __init__(self, seed):
+        calls = reads_and_writes(Test("raft", keys=5), Random(seed))
+        self.guard = KeyGuard(OwedReads(calls.final, SERVERS))
+        self.now = 0
+        self._requests = GuardReads(self.guard, FreeKeys(self.guard, calls.faults))
+
+    def work(self, operations, refusing=""):
+        """The server, the f and the key of each operation that has succeeded."""
+        done = []
+        for number in range(operations):
+            self.now += 20 * MILLISECOND
+            request = self._requests.next(Context(self.now, THREADS, THREADS))
+            assert isinstance(request, Request)
+            thread = number % 3 if request.thread is None else request.thread
+            op = Invocation(operation=number, process=thread, f=request.f, key=request.key, time=self.now)
+            outcome = "info" if SERVERS[thread] == refusing else "ok"
+            self._requests.update(Update(thread, op))
+            answer = Completion(operation=number, process=thread, outcome=outcome, time=self.now)
+            self._requests.update(Update(thread, op, answer))
+            done += [(SERVERS[thread], op.f, op.key)] * (outcome == "ok")
+        return done
+
+
+def written(operations):
+    return [key for _, f, key in operations if f == "write" and key != "x"]
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_key_of_a_fault_is_read_at_each_server_before_its_next_write(seed):
+    clients = Clients(seed)
+    last = written(clients.work(50))[-1]
+    clients.guard.began(CUT)
+    during = [last, *written(clients.work(200))]
+    assert sorted(during) == ["k3", "k4", "y", "z"]
+    clients.guard.ended(0, clients.now)
+    after = clients.work(30, refusing="n3") + clients.work(300)
+    for key in during:
+        first_write = [each[1:] for each in after].index(("write", key))
+        assert {server for server, _, read in after[:first_write] if read == key} == {*SERVERS}
+
+
+def test_a_server_that_never_answers_does_not_hold_the_keys_for_ever():
+    clients = Clients(0)
+    clients.guard.began(CUT)
+    clients.work(200)
+    clients.guard.ended(0, clients.now)
+    assert not written(clients.work(100, refusing="n3"))
+    assert len({*written(clients.work(400, refusing="n3"))}) == 4

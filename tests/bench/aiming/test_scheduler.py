@@ -1,0 +1,229 @@
+"""Which kinds of runs a search makes, and what they learn from each other. No server runs here."""
+
+import json
+from collections import Counter
+from random import Random
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import RunDirectoryError, Test
+from splitbrain.bench.aiming.aims import first_aim
+from splitbrain.bench.campaign.causes import causes_of
+from splitbrain.bench.campaign.job import Job, without_result
+from splitbrain.bench.campaign.loop import work_off
+from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.search_jobs import SearchJobs
+from splitbrain.bench.campaign.tally import Tally
+from splitbrain.bench.campaign.words import totals
+from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.reports.sites import RunSites
+
+STORE = "compacting_store:system"
+JOB = Job(test=Test(STORE, world="simulated"))
+CLUSTER = Job(test=Test("etcd", world="simulated"))
+WORK = {"aimed": 500, "drawn": 2000, "walk": 1000}
+
+
+def new_sites(job):
+    own = (f"site {job.number}.{each}" for each in range(5))
+    return RunSites(tried=(*own, "common") if job.effort.kind == "aimed" else (), has_sites=True)
+
+
+class Workers:
+    """So many workers, which finish in a random order."""
+
+    def __init__(self, count=1, sites=new_sites):
+        self.begun, self.rows, self._open, self._count, self._sites = [], [], [], count, sites
+        self._random = Random(count)
+
+    @property
+    def busy(self):
+        return bool(self._open)
+
+    def takes(self, job):
+        return len(self._open) < self._count
+
+    def begin(self, job):
+        self.begun.append(job)
+        self._open.append(job)
+
+    def wait(self, seconds):
+        job = self._open.pop(self._random.randrange(len(self._open)))
+        scenes = len(job.test.plan.walk) if job.test.plan else 0
+        effort = replace(job.effort, work=WORK[job.effort.kind] + job.number, scenes=scenes)
+        self.rows.append(replace(without_result(job, "valid", ""), sites=self._sites(job), effort=effort))
+        return self.rows[-1:]
+
+
+def search(runs, workers=None, seeds=40, job=CLUSTER, campaign=None, done=()):
+    plan, jobs, workers = Plan(tests=(job,), seeds=seeds), SearchJobs([job], runs, campaign), workers or Workers()
+    for row in done:
+        jobs.tell(row)
+    work_off(plan.left({row.number for row in done}), workers, jobs.tell, lambda: True, jobs.planned, jobs.is_ready)
+    jobs.save()
+    return workers.begun
+
+
+def of_kind(jobs, kind):
+    return [job.test for job in jobs if job.effort.kind == kind]
+
+
+def shares(jobs):
+    work = Counter({kind: each * len(of_kind(jobs, kind)) for kind, each in WORK.items()})
+    return [each / work.total() for each in work.values()]
+
+
+def test_the_plans_do_not_depend_on_the_number_of_workers(tmp_path):
+    alone = search(tmp_path / "alone")
+    assert dict(of_kind(alone, "aimed")[2].plan.aim.tried)["common"] == 2
+    for count in (2, 3, 16):
+        assert search(tmp_path / str(count), Workers(count)) == alone
+        assert (tmp_path / str(count) / "sites.json").read_text() == (tmp_path / "alone" / "sites.json").read_text()
+
+
+def test_the_kinds_get_the_same_work_and_begin_short(tmp_path):
+    jobs = search(tmp_path)
+    assert [job.effort.kind for job in jobs[:3]] == ["aimed", "drawn", "walk"]
+    assert shares(jobs) == pytest.approx([1 / 3] * 3, abs=0.04)
+    assert [len(test.plan.walk) for test in of_kind(jobs, "walk")[:6]] == [14, 28, 42, 56, 70, 70]
+    assert [test.operations for test in of_kind(jobs, "drawn")[:4]] == [400, 800, 1200, CLUSTER.test.operations]
+
+
+def test_aimed_runs_without_new_sites_get_less(tmp_path):
+    jobs = search(tmp_path, Workers(sites=lambda _: RunSites(tried=("common",), has_sites=True)))
+    assert shares(jobs) == pytest.approx([1 / 7, 3 / 7, 3 / 7], abs=0.05)
+
+
+@pytest.mark.parametrize(
+    ("given", "kinds"),
+    [
+        ({"servers": 1}, {"aimed", "drawn"}),
+        ({"clients": 2}, {"aimed", "drawn"}),
+        ({"faults": "kill,pause"}, {"aimed", "drawn"}),
+        ({"faults": "partition"}, {"walk", "drawn"}),
+    ],
+)
+def test_a_kind_that_cannot_apply_is_left_out(tmp_path, given, kinds):
+    jobs = search(tmp_path, seeds=6, job=Job(test=replace(CLUSTER.test, **given)))
+    assert {job.effort.kind for job in jobs} == kinds
+    scenes = [scene for test in of_kind(jobs, "walk") for scene in test.plan.walk]
+    assert {(scene.by, scene.restarts) for scene in scenes} <= {("partition", "nobody")}
+
+
+def test_a_program_without_files_is_not_aimed_at_for_long(tmp_path):
+    assert not of_kind(search(tmp_path, Workers(sites=lambda _: None), 12, JOB)[4:], "aimed")
+
+
+def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_path):
+    def sizes(job=CLUSTER, avoided=()):
+        jobs = search(tmp_path, Workers(sites=lambda _: RunSites(avoided=avoided)), 12, job)
+        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[2:4]]
+
+    assert sizes() == [(3, 6, 16), (5, 10, 16)]
+    assert sizes(replace(CLUSTER, fixed=("servers", "keys"))) == [(3, 6, 5)] * 2
+    assert sizes(Job(test=replace(CLUSTER.test, clients=4, keys=2))) == [(3, 4, 2)] * 2
+    assert sizes(avoided=("servers",)) == [(3, 6, 16)] * 2
+
+
+def test_a_row_gives_the_test_that_was_run(tmp_path):
+    jobs = search(tmp_path, workers := Workers(), 20)
+    assert [Plan(tests=(CLUSTER,)).job_of(row).test for row in workers.rows] == [job.test for job in jobs]
+
+
+@pytest.mark.parametrize("finished", [7, 12])
+def test_a_resumed_campaign_makes_the_same_runs_and_counts_no_try_twice(tmp_path, finished):
+    whole = search(tmp_path, workers := Workers(), 12, campaign=tmp_path / "night")
+    table = (tmp_path / "sites.json").read_text()
+    assert search(tmp_path, seeds=12, campaign=tmp_path / "night", done=workers.rows[:finished]) == whole[finished:]
+    assert (tmp_path / "sites.json").read_text() == table
+
+
+def test_the_next_search_knows_what_this_one_has_tried(tmp_path):
+    aimed = len(of_kind(search(tmp_path, seeds=6), "aimed"))
+    assert dict(search(tmp_path, seeds=1)[0].test.plan.aim.tried)["common"] == aimed > 1
+
+
+def test_a_pass_says_what_was_tried(tmp_path):
+    tally = Tally()
+    search(tmp_path, workers := Workers(), 3)
+    for row in workers.rows:
+        tally.add(row)
+    assert [line.text for line in totals(tally)] == [
+        "etcd: 1 aimed run stopped servers at 6 of 6 sites; 1 walk changed the majority 14 times; "
+        "1 run had drawn faults"
+    ]
+
+
+@pytest.mark.parametrize("text", ["{", json.dumps({"format": 2})])
+def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
+    (tmp_path / "sites.json").write_text(text)
+    with pytest.raises(RunDirectoryError, match=r"sites\.json.*remove it"):
+        SearchJobs([JOB], tmp_path)
+
+
+@pytest.mark.parametrize(
+    "test",
+    [
+        Test("raft"),
+        Test(STORE, network="loopback"),
+        Test(STORE, world="simulated", faults="pause"),
+        Test(STORE, world="simulated", faults="none"),
+        Test(STORE, world="simulated", planner=3),
+    ],
+)
+def test_these_tests_are_not_aimed(test):
+    assert first_aim(test) is None
+
+
+def test_an_aim_has_only_the_faults_that_were_named():
+    aim = first_aim(Test(STORE, world="simulated", faults="kill"))
+    assert (aim.at_changes, aim.at_syncs, aim.moves) == ("kill", None, ("burst", "restart", "lag"))
+
+
+def test_the_swarm_can_be_joined_by_power():
+    def families(faults):
+        plans = (plan_of(Test(STORE, world="simulated", faults=faults, seed=seed)) for seed in range(40))
+        return {fault.family for plan in plans for fault in plan.faults}
+
+    assert families("swarm,power") == families("swarm") | {"power"} != families("swarm")
+
+
+def test_causes_are_grouped_by_their_place():
+    tally = Tally()
+    for cause, site in (("stale read", "a"), ("lost write", "a"), ("stale read", "b")):
+        row = without_result(JOB, "invalid", "")
+        tally.add(
+            replace(row, cause=f"linearizable: {cause}", found_by=("linearizable",), sites=RunSites(blamed=(site,)))
+        )
+    assert [cause.count for cause in causes_of(tally, lambda _: None)] == [2, 1]
+
+
+def test_a_pass_says_which_operations_were_interrupted():
+    tally, operations = Tally(), ("remove log", "rename new to snapshot", "write log")
+    sites = RunSites(seen=("a", "b", "c"), tried=("a",), operations=operations, interrupted=("write log",))
+    tally.add(replace(without_result(JOB, "valid", ""), sites=sites))
+    first, *rows = (line.text.strip() for line in totals(tally, files=True))
+    assert "1 of the 3 sites" in first
+    assert rows == ["log: interrupted write; only seen remove", "new: only seen rename to snapshot"]
+
+
+def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
+    plan, jobs = Plan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"])
+    first = jobs.planned(plan.job(0))
+    jobs.tell(replace(without_result(first, "invalid", ""), sites=RunSites(unplaced="set: lost", has_sites=True)))
+    assert (first.unplaced, jobs.planned(plan.job(1)).unplaced) == ((), ("set: lost",))
+
+
+@pytest.mark.parametrize(("family", "move"), [("partition", "depose"), ("power", "blackout")])
+def test_a_family_that_fails_without_a_site_rests_for_three_runs(tmp_path, family, move):
+    plan, jobs, aims = Plan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"]), []
+    for number in range(7):
+        job = jobs.planned(plan.job(number))
+        aims.append(job.test.plan.aim)
+        sites = RunSites(masked_by=family if number == 0 else "", has_sites=True)
+        jobs.tell(replace(without_result(job, "valid", ""), sites=sites))
+    # The fifth run begins before the fourth has ended, and so knows no more than the fourth.
+    assert [move in aim.moves for aim in aims[1:]] == [False, False, False, False, True, True]
+    assert [aim.at_syncs for aim in aims[1:3]] == [None if family == "power" else "power"] * 2
+    assert all(aim.at_changes == "kill" for aim in aims)

@@ -1,0 +1,90 @@
+"""Walks of a small replicated server: what they do, find and leave alone."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+from traced import needs_tracer
+
+from splitbrain import Outline, Plan, Scene, Test, UsageError, run
+from splitbrain.bench.aiming.walks import walking
+from splitbrain.bench.campaign.job import Job, carry_out
+from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.shrinking.emit import emitted
+from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.nemesis.aiming.packet_count import PacketCount
+from splitbrain.reports.effort import Effort
+
+WHOLE = Scene(writes=2, packets=2)
+
+
+def walk(flaw, *scenes, **sizes):
+    return Test("majority_store:system", options={"flaw": flaw}, plan=Plan([], Outline("30s"), walk=scenes), **sizes)
+
+
+def test_only_new_packets_between_present_servers_count():
+    count = PacketCount()
+    count.begin(2, ["n1", "n2"], now=10)
+    packets = [("n1", "n2", 9), ("n1", "n3", 11), ("n2", "n1", 11), ("n1", "n2", 12), ("n2", "n1", 13)]
+    assert [count.hear(*each) for each in packets] == [False, False, False, True, False]
+    assert count.packets == [("n2", "n1"), ("n1", "n2")]
+
+
+@pytest.mark.parametrize(
+    ("make", "message"),
+    [
+        (lambda: Scene(packets=0), "packets is 0: give a whole number"),
+        (lambda: Scene(by="cut"), "choose among partition, kill, pause"),
+        (lambda: walk("none", "whole"), "list of splitbrain.Scene"),
+        (lambda: run(walk("none", WHOLE, servers=2)), "at least 3 servers"),
+        (lambda: run(Test("raft", plan=walk("none", WHOLE).plan)), "a walk needs the programs of a server"),
+    ],
+)
+def test_a_walk_without_sense_is_refused(make, message):
+    with pytest.raises(UsageError, match=message):
+        make()
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.parametrize("servers", [3, pytest.param(5, marks=pytest.mark.long)])
+def test_a_correct_server_passes_and_fixed_faults_and_requests_give_the_same_run(servers):
+    result = run(walking(walk("none", servers=servers, keys=16), 8))
+    assert result.grade == "valid"
+    assert not [each.downgraded for each in result.record.effects if each.downgraded]
+    again = run(next(chosen(result)))
+
+    def under_faults(one):
+        operations = (each for each in one.history.operations if each.invoked < result.record.healed_at)
+        return [(each.f, each.key, each.outcome, each.output) for each in operations]
+
+    assert under_faults(again) == under_faults(result)
+
+
+@needs_tracer
+@pytest.mark.slow
+def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    test, results = walk("forgets", *[WHOLE] * 3, replace(WHOLE, restarts="survivor"), keys=16), []
+    row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=Effort("walk")), tell=results.append)
+    assert (row.grade, row.effort.scenes) == ("invalid", 4)
+    assert [scene.restarts for scene in row.plan.walk] == ["nobody", "survivor"]
+    assert "2 packets into a write" in results[0].record.place
+    assert results[0].record.place.endswith("restarted")
+    assert command(["replay", row.directory]) == 1
+    names = {"__file__": str(Path("test_walk.py").absolute())}
+    exec(emitted(results[0]), names)
+    assert names["TEST"] == results[0].test
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("flaw", "name", "size"),
+    [("three-servers", "servers", 5), pytest.param("five-keys", "keys", 16, marks=pytest.mark.long)],
+)
+def test_a_size_that_the_system_does_not_take_is_given_up(flaw, name, size):
+    test = walk(flaw, WHOLE, WHOLE, WHOLE, **{name: size})
+    row = carry_out(Job(test=test, blames=True, effort=Effort("walk", ((name, size),))))
+    assert (row.grade, row.effort.sizes, row.sites.avoided) == ("valid", (), (name,))
+    assert row.run_warnings[0].startswith("excused: ")

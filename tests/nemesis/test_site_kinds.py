@@ -1,0 +1,14 @@
+"""A further kind of site needs only its row."""
+
+from splitbrain import Aim
+from splitbrain.nemesis.aiming.file_sites import Sites
+from splitbrain.nemesis.aiming.site_kinds import KINDS, SiteKind, family_at, kind_of
+
+
+def test_a_site_gets_the_fault_of_its_kind_if_the_aim_wants_that_kind(monkeypatch):
+    monkeypatch.setitem(KINDS, "send", SiteKind(Sites, "pause"))
+    sites = ("send: VOTE", "write log", "sync log", "write a: b")
+    assert [kind_of(site) for site in sites] == ["send", "file", "file", "file"]
+    aim = Aim((), "kill", "power", 1, kinds=("send",))
+    assert [family_at(site, aim) for site in sites] == ["pause", "kill", "power", "kill"]
+    assert family_at("send: VOTE", Aim((), "kill", "power", 1)) is None
