@@ -1,6 +1,6 @@
 """Explains the failure of real servers from their connections, files and logs, as far as these are known."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -9,6 +9,7 @@ from splitbrain.nemesis.family import KILLS
 from splitbrain.reports.failure import Failure
 from splitbrain.reports.record import Crash
 from splitbrain.reports.story.complaints import complaints
+from splitbrain.reports.story.event_sentences import LATE
 from splitbrain.reports.story.fault_steps import Hit, start_of
 from splitbrain.reports.story.sketch import draft_of_evidence, draft_of_unserved
 from splitbrain.reports.story.story import MOST, Sentence, Story, by_time, note
@@ -37,10 +38,11 @@ def _with_deciding_steps(story: Story, run: FailedRun, missed: Whereabouts | Non
     answered = run.contacts.answered_at(reader, culprit) if culprit else None
     if culprit is None or answered is None:
         return story
-    if missed is None or missed.was_copied:
-        prompt = prompt_of(run.traffic, run.servers, reader, culprit.invoked, answered)
-    else:
+    prompt: Iterable[Sentence] = ()
+    if missed is not None and not missed.was_copied:
         prompt = prompt_of(run.traffic, run.servers, missed.server, missed.write.invoked, missed.acknowledged)
+    elif answered - culprit.invoked >= LATE:
+        prompt = prompt_of(run.traffic, run.servers, reader, culprit.invoked, answered)
     if missed is None:
         return replace(story, sentences=by_time((*prompt, *story.sentences)))
     has_kills = any(each.family in KILLS and missed.acknowledged <= each.start <= answered for each in run.faults)

@@ -1,11 +1,11 @@
 """Finds the rows or keys that a request reads or writes, as far as its text shows them."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
-from itertools import count
+from itertools import count, dropwhile
 from typing import Any, Final
 
 import sqlglot
@@ -16,21 +16,21 @@ from .protocols.messages import Cell, Request, Row
 _ON_ROWS: Final = re.compile(r"\s*(/\*.*?\*/\s*)?(SELECT|INSERT|UPDATE|DELETE|WITH)\b", re.IGNORECASE | re.DOTALL)
 _READS: Final = re.compile(
     r"[HM]{,2}GET(ALL|RANGE|BIT)?|H?EXISTS|P?TTL|TYPE|.*(LEN|CARD|COUNT|SCAN|SCORE|RANK|MEMBERS?)|H?KEYS|HVALS|WATCH"
-    r"|[LXZ](REV)?RANGE(BYLEX)?|LINDEX|LPOS|XPENDING"
+    r"|[LXZ](REV)?RANGE(BYLEX)?|LINDEX|LPOS|XPENDING|XREAD"
 )
 _TWO_KEYS: Final = re.compile(r"B?RPOPLPUSH|B?LMOVE|SMOVE|RENAME(NX)?|COPY")
 
 
 @dataclass(frozen=True)
 class Access:
-    """A read or a write of a table or a key. `row` has the known values of columns, such as `{"id": "1"}`.
+    """A read or a write of a table or a key. `row` has the possible values of columns, such as `{"id": {"1"}}`.
 
     An insert without names of columns has them by their places. A write that `overwrites` ignores the old value.
     """
 
     item: str
     writes: bool
-    row: Mapping[str | int, Cell] = field(default_factory=dict)
+    row: Mapping[str | int, Set[Cell]] = field(default_factory=dict)
     overwrites: bool = False
 
     def conflicts_with(self, other: "Access") -> bool:
@@ -38,10 +38,10 @@ class Access:
         is_same = self.item == other.item and self._may_have(other.row) and other._may_have(self.row)
         return is_same and (self.writes or other.writes)
 
-    def _may_have(self, row: Mapping[str | int, Cell]) -> bool:
+    def _may_have(self, row: Mapping[str | int, Set[Cell]]) -> bool:
         if 0 in self.row:
-            return set(row.values()) <= set(self.row.values())
-        return all(self.row.get(column, value) == value for column, value in row.items())
+            return all(any(values & own for own in self.row.values()) for values in row.values())
+        return all(self.row.get(column, values) & values for column, values in row.items())
 
 
 @lru_cache(maxsize=10_000)
@@ -57,6 +57,9 @@ def accesses_of(request: Request | None) -> tuple[Access, ...]:
 def _of_command(name: str, arguments: Row) -> Iterator[Access]:
     if name in ("DEL", "UNLINK", "MGET", "EXISTS", "WATCH"):
         keys = arguments
+    elif name.startswith("XREAD"):  # … STREAMS a b 0 0
+        streams = tuple(dropwhile(lambda each: str(each).upper() != "STREAMS", arguments))[1:]
+        keys = streams[: len(streams) // 2]
     elif name.startswith(("EVAL", "FCALL")):
         keys = arguments[2 : 2 + int(number)] if (number := "".join(map(str, arguments[1:2]))).isdecimal() else ()
     else:
@@ -64,7 +67,7 @@ def _of_command(name: str, arguments: Row) -> Iterator[Access]:
     writes = name.startswith("ZREM") or not _READS.fullmatch(name)
     has_one_field = name in ("HGET", "HSET", "HINCRBY", "HDEL") and len(arguments) in (2, 3)
     for key in keys:
-        yield Access(str(key), writes, {"field": arguments[1]} if has_one_field else {}, overwrites="SET" in name)
+        yield Access(str(key), writes, {"field": {arguments[1]}} if has_one_field else {}, overwrites="SET" in name)
 
 
 def _of_statement(sql: str, parameters: Row) -> Iterator[Access]:
@@ -74,7 +77,8 @@ def _of_statement(sql: str, parameters: Row) -> Iterator[Access]:
     for table in tree.find_all(exp.Table):
         change = changes.get(id(table))
         pairs = _inserted(change) if isinstance(change, exp.Insert) else _required(change or table.parent_select)
-        row = {column: value for column, node in pairs if (value := _constant(node, parameters)) is not None}
+        known = {column: [_constant(node, parameters) for node in nodes] for column, nodes in pairs}
+        row = {column: {*values} for column, values in known.items() if values and None not in values}
         assigned = [each.expression for each in change.expressions] if isinstance(change, exp.Update) else []
         overwrites = bool(assigned) and not any(each and each.find(exp.Column) for each in assigned)
         yield Access(table.name.lower(), change is not None, row, overwrites)
@@ -98,17 +102,18 @@ def _inserted(insert: exp.Insert) -> Iterator[tuple[str | int, Any]]:
     rows = insert.expression.expressions if isinstance(insert.expression, exp.Values) else []
     if len(rows) == 1:
         names = [each.name.lower() for each in insert.this.expressions]
-        yield from zip(names, rows[0].expressions, strict=False) if names else enumerate(rows[0].expressions)
+        values = [[each] for each in rows[0].expressions]
+        yield from zip(names, values, strict=False) if names else enumerate(values)
 
 
 def _required(statement: Any) -> Iterator[tuple[str | int, Any]]:
-    """The columns and values of the conditions `column = value` that all its rows meet."""
+    """The columns and values of the conditions `column = value` and `column IN (…)` that all its rows meet."""
     where = statement and statement.args.get("where")
     if where and where.this:
         whole = where.this.unnest()
         for each in whole.flatten() if isinstance(whole, exp.And) else [whole]:
-            if isinstance(each, exp.EQ) and isinstance(each.this, exp.Column):
-                yield each.this.name.lower(), each.expression
+            if isinstance(each, exp.EQ | exp.In) and isinstance(each.this, exp.Column):
+                yield each.this.name.lower(), [each.expression] if isinstance(each, exp.EQ) else each.expressions
 
 
 def _constant(node: Any, parameters: Row) -> Cell:

@@ -21,7 +21,7 @@ class Race(NamedTuple):
 
     @property
     def loses_update(self) -> bool:
-        return any(each.overwrites for each in accesses_of(self.write.request))
+        return conflict(self.rival, self.write) and any(each.overwrites for each in accesses_of(self.write.request))
 
 
 def conflict(one: Exchange, other: Exchange) -> bool:

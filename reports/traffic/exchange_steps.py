@@ -15,7 +15,7 @@ from .wording import reply_text, request_text
 
 def exchange_steps(selection: Selection, faults: Sequence[Span], until: int) -> Iterator[Sentence]:
     """The steps on the chosen exchanges, as far as they had come at the time `until`."""
-    for each in sorted(selection.chosen, key=lambda each: each.sent):
+    for each in (each for each in selection.chains.exchanges if each in selection.chosen):
         step = _step(each, selection.words, faults, selection.repeats(each))
         step = step.halves[0] if step.halves and step.halves[1].time > until else step
         if step.time <= until:

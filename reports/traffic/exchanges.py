@@ -108,5 +108,15 @@ def _in_transactions(exchanges: Sequence[Exchange]) -> Sequence[Exchange]:
         members.append(each)
         each.transaction = members
         goes_on = each.reply.in_transaction if each.reply else len(members) > 1
-        members = members if goes_on else []
+        if not goes_on:
+            _share_results(members)
+            members = []
     return exchanges
+
+
+def _share_results(transaction: Sequence[Exchange]) -> None:
+    """Redis answers QUEUED in a transaction, and gives all results at EXEC. Each command gets its own."""
+    queued = [each for each in transaction if each.reply and each.reply.status == "QUEUED"]
+    results = transaction[-1].reply.rows if transaction[-1].reply else ()
+    for each, row in zip(queued, results, strict=False) if len(results) == len(queued) else ():
+        each.reply = Reply("QUEUED, then", (row,), in_transaction=True)

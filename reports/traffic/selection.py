@@ -4,13 +4,14 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import islice
+from itertools import chain, islice
 from typing import Final
 
 from splitbrain.histories.operation import Operation
 
+from ..named_values import atoms
 from .accesses import accesses_of
-from .chains import Chains, answered_words, asked_words
+from .chains import SHORTEST_ID, Chains, answered_words, asked_words
 from .conflicts import Race, conflict, has_changed, lifetime, races, read_before, writes
 from .exchanges import Exchange
 from .wording import pattern_of, words_in
@@ -87,8 +88,9 @@ class Selection:
             return
         yield from asking[: MOST // 2]
         yield from self._readings(own)
-        yield from filter(writes, (*competing, *on_behalf))
+        yield from filter(writes, (*asking, *competing, *on_behalf))
         yield from asking
+        yield from self._recovery(own)
         yield from self._overlapping(own)
         yield from (cause for each in (*asking, *competing) if writes(each) for cause in self._causes(each))
         yield from (*on_behalf, *answering)
@@ -106,12 +108,12 @@ class Selection:
             if accesses_of(each.request):
                 by_root[self.chains.root(each)].append(each)
         transactions = {each.transaction[0] for each in own}
-        others = [each for each in self._workload if each.transaction[0] not in transactions]
+        others = [each for each in self._workload if each.transaction[0] not in transactions and not _queues(each)]
         rivals: list[Exchange] = []
-        for chain in by_root.values():
-            first, last = min(lifetime(each)[0] for each in chain), max(lifetime(each)[1] for each in chain)
+        for part in by_root.values():
+            first, last = min(lifetime(each)[0] for each in part), max(lifetime(each)[1] for each in part)
             meanwhile = (each for each in others if lifetime(each)[0] <= last and lifetime(each)[1] >= first)
-            rivals += (rival for rival in meanwhile if any(conflict(rival, each) for each in chain))
+            rivals += (rival for rival in meanwhile if any(conflict(rival, each) for each in part))
         own_rows = [each for each in own if writes(each) and self.chains.ids(each)]
 
         def weight(rival: Exchange) -> tuple[bool, bool]:
@@ -124,6 +126,14 @@ class Selection:
         for rival in rivals:
             later = (each for each in reversed(rival.transaction) if each.sent > rival.sent and writes(each))
             yield from _distinct(later, _pattern)[:FEW]
+
+    def _recovery(self, own: Sequence[Exchange]) -> list[Exchange]:
+        """What a worker did with the same rows or keys after it had been cut off in this work."""
+        broken = (each for each in own if each.returned is None and self.chains.root(each).client == each.client)
+        cut = next((each for each in broken if each.client in self.chains.servers), None)
+        later = (each for each in self._workload if cut and each.client == cut.client and each.sent > cut.sent)
+        related = (each for each in islice(later, MOST) if any(conflict(each, other) for other in own))
+        return _distinct(related, _pattern)[:FEW]
 
     def _next_uses(self, own_rows: Sequence[Exchange]) -> Iterator[Exchange]:
         """For each row with the ID, the first use by another service: one that should have found it, or removes it."""
@@ -149,11 +159,12 @@ class Selection:
         if any(self.words & asked_words(each) for each in last) or (odd is None and race is None):
             yield from (*last, *(cause for each in last for cause in self._causes(each)))
         if odd is not None:
-            yield from self._following((), [odd])
+            yield from self._following([each for each in atoms(odd.input) if len(each) >= SHORTEST_ID], [odd])
 
     def _weight(self, race: Race) -> tuple[int, bool, bool]:
         """A race on a row that the check names is best, and then one in which both have written the same."""
-        rows = words_in([cell for each in accesses_of(race.read.request) for cell in (each.item, *each.row.values())])
+        read = accesses_of(race.read.request)
+        rows = words_in([cell for each in read for cell in chain([each.item], *each.row.values())])
         return len(rows & words_in([self.output])), race.loses_update, race.write.request == race.rival.request
 
     def _oddest(self, changes: Sequence[Exchange]) -> Operation | None:
@@ -243,6 +254,11 @@ def _pattern(exchange: Exchange) -> str:
 
 def _outcome(exchange: Exchange) -> Hashable:
     return exchange.server, _pattern(exchange), exchange.reply and (exchange.reply.status, bool(exchange.reply.rows))
+
+
+def _queues(exchange: Exchange) -> bool:
+    """Whether it is the routine of a queue in Redis, in which jobs share a key without competing."""
+    return exchange.request is not None and exchange.request.text in ("XADD", "XREADGROUP", "LPUSH", "RPUSH")
 
 
 def _is_control(exchange: Exchange) -> bool:

@@ -56,7 +56,7 @@ class Whereabouts:
         time, arrows = self.acknowledged, [self._arrow(each, missed) for each in self.copies]
         facts = [*self._on_other_servers(), *(self._on_disk() if has_kills else ())]
         if facts:
-            text = f"When {self.server} acknowledged {self.value}, {', and '.join(facts)}"
+            text = f"When {self.server} acknowledged {self.value}, {', and '.join(facts)}{self._as_sent()}"
             note = Mark(time=time, kind="note", node=self.server, label=clipped(facts[0].replace("`", ""), 40))
             yield Sentence(time=time, node=self.server, text=text, marks=(*arrows, note))
 
@@ -108,6 +108,12 @@ class Whereabouts:
         elif self._is_alone:
             is_asked = any(each.dst != self.server for each in self._requests)
             yield f"no other server had {f'got it from {self.server}' if is_asked else 'it'}"
+
+    def _as_sent(self) -> str:
+        """The message with the value, if it is text and has not made a copy in time. Its version may say why."""
+        if not self.copies or self.was_copied or not is_text((copy := self.copies[0]).data):
+            return ""
+        return f". Its message to {copy.dst} is `{shown(copy.data.strip(), 200, self.way.sent[copy].start())}`"
 
     def _on_disk(self) -> Iterator[str]:
         time = self.acknowledged

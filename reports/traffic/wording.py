@@ -41,8 +41,8 @@ def words_in(cells: Collection[Cell]) -> set[str]:
 
 def pattern_of(request: Request) -> str:
     """The request without its values: `POST /pay/#`, `UPDATE stock SET n = #` or `GET cart:#`."""
-    key = request.parameters[:1] if request.language == "redis" else ()
-    return re.sub(rf"{_STRING}|[\w-]*\d[\w-]*", "#", " ".join((request.text, *map(str, key))))
+    arguments = request.parameters if request.language == "redis" else ()
+    return re.sub(rf"{_STRING}|[\w-]*\d[\w-]*", "#", " ".join((request.text, *map(str, arguments))))
 
 
 def _without_markup(rows: tuple[Row, ...]) -> tuple[Row, ...]:

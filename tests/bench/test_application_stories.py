@@ -53,6 +53,15 @@ def test_the_id_is_followed_through_a_fault() -> None:
     assert [events.count(word) for word in (attempt[1], "GET /report", "AUTH", "secret", ".aof")] == [2, 1, 0, 0, 0]
 
 
+def test_commands_that_are_sent_together_keep_their_order() -> None:
+    shop = Shop()
+    shop.order(1, 100)
+    commands = b"*1 $5 MULTI *2 $4 INCR $6 700001 *1 $4 EXEC ".replace(b" ", b"\r\n")
+    shop.send("api", "db", 150, commands, connection=99)
+    shop.send("db", "api", 151, b"+OK\r\n+QUEUED\r\n*1\r\n:1\r\n", connection=99)
+    assert shop.check("700001 is lost")[1:4] == ["MULTI", "INCR 700001", "EXEC"]
+
+
 def test_a_wrong_total_leads_to_the_writes_that_overlap() -> None:
     shop = Shop()
     for number, (at, sold) in enumerate([(100, 0), (200, 1), (200.05, 1), (300, 2)], 1):
@@ -79,6 +88,7 @@ def test_a_wrong_total_leads_to_the_operation_that_was_done_by_half() -> None:
         ('SELECT "t"."n" FROM "t" WHERE ("t"."id" = 7 AND n > 0)', "UPDATE t SET n = 1 WHERE id = $1", True),
         ("SELECT n FROM `t` WHERE id = 8", "UPDATE `t` SET n = 1 WHERE id = ?", False),
         ("SELECT n FROM t WHERE id = 8 OR id = 7", "DELETE FROM t WHERE id = $1::int", True),
+        ("SELECT n FROM t WHERE id IN (6, 8)", "DELETE FROM t WHERE id = $1", False),
         ("SELECT count(*) FROM t", "INSERT INTO t (id) VALUES ($1)", True),
         ("SELECT n FROM t WHERE id = 8", "INSERT INTO t VALUES ($1, 'a?')", False),
         ("TABLE t", "WITH gone AS (DELETE FROM t RETURNING id) SELECT id FROM gone", True),

@@ -42,7 +42,7 @@ def test_a_paused_server_answers_after_it_continues_and_the_links_that_hold_the_
         "c0 writes x = 246 at n1, and waits",
         "n1 continues",
         "c0's write x = 246 ends: n1 acknowledges it",
-        "When n1 acknowledged 246, no other server had it",
+        "When n1 acknowledged 246, no other server had it. Its message to n2 is `set 246`",
         "No message with 246 has reached n3 yet",
         "c1 reads x at n3, which answers null",
     ]
@@ -52,7 +52,7 @@ def test_a_paused_server_answers_after_it_continues_and_the_links_that_hold_the_
 @pytest.mark.parametrize(
     ("data", "sent", "claim"),
     [
-        (b"set 246", 110, ["it had reached n2"]),
+        (b"set 246", 110, ["it had reached n2. Its message to n2 is `set 246`"]),
         (b"\x08\xf6\x01", 110, []),  # an encoding that is not searched
         (b"\x08\xf6\x01", 300, ["no other server had it"]),
     ],

@@ -60,7 +60,7 @@ def test_statements_have_their_parameters_rows_and_transactions(driver: str) -> 
     row = "id=700012, name=café, note=null, price=-12.50, day=2030-01-02"
     assert [reply_text(each.reply) for each in reads] == [row, row, "no rows"]
     assert "-5" in request_text(reads[-1].request)
-    assert accesses_of(reads[0].request)[0].row == {"id": "700012"}
+    assert accesses_of(reads[0].request)[0].row == {"id": {"700012"}}
 
 
 @pytest.mark.parametrize("driver", drivers("resp"))
@@ -71,9 +71,9 @@ def test_commands_have_their_replies(driver: str) -> None:
         "GET none => null",
         "INCR order => ERR value is not an integer or out of range",
         "MULTI => OK",
-        "RPUSH jobs 1 2 => QUEUED",
+        "RPUSH jobs 1 2 => QUEUED, then 2",
         "EXEC => 2",
-        "LRANGE jobs 0 -1 => 1 | 2",
+        "LRANGE jobs 0 -1 => 1, 2",
     ]
 
 
@@ -106,7 +106,7 @@ def test_bytes_may_come_one_by_one(driver: str) -> None:
         ([b"set x 1\n", b"ok\n"], []),
         (
             [b"*2\r\n$9\r\nSUBSCRIBE\r\n$1\r\na\r\n", b"*2\r\n+subscribe\r\n+a\r\n*3\r\n+message\r\n+a\r\n+7\r\n"],
-            ["SUBSCRIBE a => subscribe | a", "None => message | a | 7"],
+            ["SUBSCRIBE a => subscribe, a", "None => message, a, 7"],
         ),
     ],
 )
@@ -124,7 +124,9 @@ def test_damage_spoils_nothing_before_it_and_raises_nothing(driver: str, share: 
         new = draw.choice((b"", draw.randbytes(size), b"\xff" * size, bytes(size), data))
         pieces[place] = (*origin, data[:at] + new + data[at + size :])
         found = [(each.request, each.reply) for each in decoded(pieces)]
-        assert all((each.request, each.reply) in found for each in whole if each.reply and each.answered < place)
+        assert all(
+            (each.request, each.reply) in found for each in whole if each.reply and each.transaction[-1].end < place
+        )
         assert all(line.isprintable() for line in lines(pieces))
         assert all(isinstance(accesses_of(request), tuple) for request, _ in found)
 
@@ -214,6 +216,7 @@ def test_tshark_agrees(tshark: dict[str, dict[str, list[str]]]) -> None:
         ours, its = work_of(RECORDED[driver]), tshark[driver]
         strings = [bytes.fromhex(each).decode() for each in its["resp.bulk_string.value"]]
         words = [word for each in ours for word in (each.request.text, *cells(each))]
-        assert Counter(words) == Counter(strings[strings.index("FLUSHALL") :] + its["resp.integer"][-1:])
-        assert [each.reply.status for each in ours if each.has_succeeded and each.reply.status] == its["resp.string"]
+        assert Counter(words) == Counter(strings[strings.index("FLUSHALL") :] + 2 * its["resp.integer"][-1:])
+        statuses = (each.reply.status.removesuffix(", then") for each in ours if each.has_succeeded)
+        assert [*filter(None, statuses)] == its["resp.string"]
         assert [each.reply.status for each in decoded(RECORDED[driver]) if each.reply.is_error] == its["resp.error"]

@@ -31,7 +31,7 @@ class Request:
 class Reply:
     """The answer to the oldest request that has none. `status` is such as `201`, `UPDATE 1` or an error.
 
-    `rows` are also the lines of a body and the elements of an array. `in_transaction` says that the connection is in
+    `rows` are also the lines of a body, and the results of commands. `in_transaction` says that the connection is in
     a transaction afterwards. A partial reply may be replaced by a longer one, and a pushed one answers no request.
     """
 

@@ -3,10 +3,11 @@
 import re
 from collections import deque
 from collections.abc import Iterator
+from itertools import chain
 from typing import Final
 
 from .cursor import Cursor, TooShortError
-from .messages import Cell, Reply, Request, UndecodableError, handshake, text_of
+from .messages import Cell, Reply, Request, Row, UndecodableError, handshake, text_of
 
 _HANDSHAKES: Final = ("AUTH", "CLIENT", "COMMAND", "HELLO", "PING", "QUIT", "READONLY", "REPLCONF", "SELECT")
 _STREAMS: Final = re.compile(r"(MONITOR|P?SYNC|CLIENT REPLY)\b", re.IGNORECASE)
@@ -26,18 +27,20 @@ class Redis:
 
     def requests(self, data: bytes) -> Iterator[Request]:
         self._from_client += data
-        for kind, cells in _values(self._from_client):
+        for kind, rows in _values(self._from_client):
+            cells = tuple(chain(*rows))
             if kind != b"*" or not cells or _STREAMS.match(" ".join(map(str, cells[:2]))):
                 raise UndecodableError("no command with one reply")
             name = str(cells[0]).upper()
             self._waiting.append(name)
             self._has_subscribed |= name.endswith("SUBSCRIBE")
-            yield handshake("redis", name) if name in _HANDSHAKES else Request("redis", name, tuple(cells[1:]))
+            yield handshake("redis", name) if name in _HANDSHAKES else Request("redis", name, cells[1:])
 
     def replies(self, data: bytes) -> Iterator[Reply]:
         self._from_server += data
-        for kind, cells in _values(self._from_server):
-            first, rows = str(next(iter(cells), "")), tuple((cell,) for cell in cells)
+        for kind, elements in _values(self._from_server):
+            cells = tuple(chain(*elements))
+            first, rows = str(next(iter(cells), "")), (cells,) if cells else ()
             is_published = kind == b">" or (kind == b"*" and self._has_subscribed and _PUBLISHED.fullmatch(first))
             if not self._waiting or (is_published and first.upper() != self._waiting[0]):
                 yield Reply(rows=rows, is_pushed=True)
@@ -48,20 +51,21 @@ class Redis:
             if kind in b"+-!":
                 yield Reply(first, is_error=kind != b"+", in_transaction=self._in_transaction)
             else:
-                yield Reply(rows=rows, in_transaction=self._in_transaction)
+                yield Reply(rows=elements if name == "EXEC" else rows, in_transaction=self._in_transaction)
 
 
-def _values(buffer: bytearray) -> Iterator[tuple[bytes, list[Cell]]]:
-    """Takes the whole values out of the buffer. Each is given as the sign of its type, and its flat elements."""
+def _values(buffer: bytearray) -> Iterator[tuple[bytes, tuple[Row, ...]]]:
+    """Takes the whole values out of the buffer, each with the sign of its type. An element of an array is a row."""
     while buffer:
         cursor, kind = Cursor(buffer), bytes(buffer[:1])
         try:
-            cells = list(_cells(cursor))
+            count = int(cursor.until(b"\r\n")[1:]) if kind == b"*" and buffer[1:2] != b"-" else 1
+            rows = tuple(tuple(_cells(cursor)) for _ in range(count))
         except TooShortError:
             return
         del buffer[: cursor.place]
         if kind != b"|":  # attributes of the next value
-            yield kind, cells
+            yield kind, rows
 
 
 def _cells(cursor: Cursor) -> Iterator[Cell]:
