@@ -12,7 +12,7 @@ from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.linearizability.longest_order.dead_end import Refusal, return_of
 from splitbrain.checkers.linearizability.longest_order.find import WINDOW, Order, longest_order
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
-from splitbrain.checkers.linearizability.ties import settled
+from splitbrain.checkers.linearizability.ties import loosened, settled
 from splitbrain.checkers.models import values
 from splitbrain.checkers.models.model import Model, State
 from splitbrain.checkers.verdict import Validity, Verdict
@@ -44,13 +44,14 @@ class StateRow:
 
 @dataclass(frozen=True)
 class Drawing:
-    """The order of one key. `wrong` names the operation that has no place in it, and is "" for a linearization."""
+    """The order of one key. `wrong` and `unplaced` name the operations of its dead end, if it has one."""
 
     key: str | None
     order: Order
     layout: Layout
-    wrong: str
-    states: Sequence[StateRow]
+    wrong: str = ""
+    unplaced: str = ""
+    states: Sequence[StateRow] = ()
 
 
 @dataclass(frozen=True)
@@ -83,7 +84,7 @@ def linearization_of(
 
 def _linearization(run: JudgedRun, history: History, model: Model, verdict: Verdict) -> Linearization:
     clock = Deadline(Budget(seconds=None), SECONDS + SECONDS_PER_OPERATION * len(history))
-    if history.coarse:
+    if history.coarse and verdict:
         history, _ = settled(model, history, clock.left())
     objects: defaultdict[Value, list[Operation]] = defaultdict(list)
     for each in history.operations:
@@ -93,10 +94,11 @@ def _linearization(run: JudgedRun, history: History, model: Model, verdict: Verd
     culprits = {evidence.culprit for evidence in verdict.evidence}
     words, drawings = _Words(run, history, model), []
     for key in keys[:KEYS]:
-        suspect = next((each for each in objects[key] if each.index in culprits), None)
-        order = longest_order(model, objects[key], clock, suspect)
+        operations, before = loosened(model, objects[key]) if history.coarse and not verdict else (objects[key], {})
+        suspect = next((each for each in operations if each.index in culprits), None)
+        order = longest_order(model, operations, clock, suspect, before)
         if order is not None and (order.operations if verdict else order.dead_end):
-            drawings.append(words.drawing(key, order, objects[key]))
+            drawings.append(words.drawing(key, order, operations))
     return Linearization(bool(verdict), drawings, len(keys))
 
 
@@ -119,10 +121,12 @@ class _Words:
         self._servers: Mapping[int, str] = run.servers.asked if run.servers else {}
 
     def drawing(self, key: Value, order: Order, operations: Sequence[Operation]) -> Drawing:
-        end = order.dead_end
+        end, named = order.dead_end, None if key is None else name(key)
         drawn = layout(list(self._placed(order)), list(self._unplaced(order, operations)))
-        states = [self._row(each, end.operation) for each in end.refusals[:STATES]] if end else []
-        return Drawing(None if key is None else name(key), order, drawn, self._by(end.operation) if end else "", states)
+        if end is None:
+            return Drawing(named, order, drawn)
+        states = [self._row(each, end.operation) for each in end.refusals[:STATES]]
+        return Drawing(named, order, drawn, self._by(end.operation), self._by(end.unplaced), states)
 
     def _placed(self, order: Order) -> Iterator[Bar]:
         first = len(order.operations) - len(order.points) + 1
@@ -137,7 +141,7 @@ class _Words:
         end, placed = order.dead_end, {each.index for each in order.operations}
         first = order.points[0].operation.call if len(order.points) < len(order.operations) else -inf
         last = return_of(end.operation) if end else inf
-        if end is not None:
+        if end is not None and end.operation.index not in placed:
             placed.add(end.operation.index)
             rows = (self._row(each, end.operation) for each in end.refusals[:STATES])
             yield self._bar(end.operation, "stuck", {f"In state {row.state}": row.reason for row in rows})
@@ -147,18 +151,19 @@ class _Words:
 
     def _bar(self, operation: Operation, role: str, facts: Mapping[str, str], state: str = "") -> Bar:
         known = {
-            "Time": self._clock.between(operation.invoked, operation.completed),
+            "When": self._clock.between(operation.invoked, operation.completed),
             "Server": self._servers.get(operation.index, ""),
         }
         facts = {**facts, **{label: text for label, text in known.items() if text}}
         label = _label(operation, 26)
         return Bar(
-            operation, self._names[operation.process], role, label, _short(state, 16), self._by(operation), facts
+            operation, self._names[operation.process], role, label, _short(state, 20), self._by(operation), facts
         )
 
     def _row(self, refusal: Refusal, wrong: Operation) -> StateRow:
         if (writer := refusal.left_by) is not None:
-            origin = f"{self._names[writer.process]}'s {request(writer)}{self._clock.when(writer.invoked)}"
+            origin = f"{self._names[writer.process]}'s {request(writer)}"
+            origin += f" ({when})" if (when := self._clock.between(writer.invoked, writer.completed)) else ""
             origin += "" if writer.outcome == "ok" else ", which got no answer"
         else:
             origin = "the start" if refusal.state == self._model.initial else "an earlier operation"
@@ -169,7 +174,7 @@ class _Words:
             return f"the answer fits, but then {self._by(refusal.displaces)} has no place"
         outputs = [output for output, _ in self._model.step(refusal.state, wrong)]
         if not outputs:
-            return "the model does not allow this operation here"
+            return f"in this state, the model does not allow {self._by(wrong)}"
         # Some models also accept None, from a system that leaves the answer out.
         outputs = [each for each in outputs if each is not None] or outputs
         if len(outputs) == 1 and (elements := _other_elements(outputs[0], wrong.output)):
@@ -193,7 +198,7 @@ class _Words:
 
 
 _WHY_UNPLACED: Final = {
-    "ok": "it was still open where the order ends",
+    "ok": "the order ends before its answer",
     "fail": "it failed, so it must have no effect",
     "info": "it got no answer, and this order does not need it",
 }

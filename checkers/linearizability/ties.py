@@ -45,6 +45,40 @@ def settled(model: Model, history: History, budget: Budget) -> tuple[History, Se
     return history.with_operations(operations), undecided
 
 
+def loosened(model: Model, operations: Sequence[Operation]) -> tuple[Sequence[Operation], Mapping[int, int]]:
+    """The operations of an object, overlapping at each tie. And by index, the same client's operation before each."""
+    ties = [tie for tie in _ties(operations) if _orders_clients(operations, tie)]
+    loose = _placed(operations, [(tie, sorted(tie, key=lambda event: event[2])) for tie in ties])
+    kept = {each.index for each in relevant(model, operations)}
+    of_kept = ([event for event in tie if operations[event[3]].index in kept] for tie in ties)
+    return loose, {operations[b].index: operations[a].index for tie in of_kept for a, b in _again(operations, tie)}
+
+
+def remembering(model: Model, before: Mapping[int, int]) -> Model:
+    """The model where each operation in `before` is possible only after the one that it names."""
+    awaited = frozenset(before.values())
+
+    def step(state: State, operation: Operation) -> tuple[Step, ...]:
+        inner, done = cast("tuple[State, tuple[int, ...]]", state)
+        index = operation.index
+        if index in before:
+            if before[index] not in done:
+                return ()
+            done = tuple(each for each in done if each != before[index])
+        if index in awaited:
+            done = tuple(sorted((*done, index)))
+        return tuple((output, (following, done)) for output, following in model.step(inner, operation))
+
+    def beside(operation: Operation) -> Hashable:
+        own = operation.index if operation.index in before or operation.index in awaited else None
+        return model.beside(operation), own
+
+    plain = Model("", model.functions, model.initial, model.step)
+    names = "is_read", "is_reset", "observes", "marks", "access", "blind", "narrowed"
+    hints = {each: getattr(plain, each) for each in names}
+    return replace(model, initial=(model.initial, ()), step=step, beside=beside, **hints)
+
+
 def _explained(
     model: Model, operations: Sequence[Operation], ties: Sequence[Sequence[Event]], budget: Budget
 ) -> Sequence[Operation] | None:
@@ -56,14 +90,10 @@ def _explained(
 
     if judged(model, operations)[0] is Validity.VALID:
         return operations
-    loose = _placed(operations, [(tie, sorted(tie, key=lambda event: event[2])) for tie in ties])
+    loose, before = loosened(model, operations)
     if judged(model, loose)[0] is Validity.INVALID:
         return loose
-    kept = {each.index for each in relevant(model, operations)}
-    of_kept = ([event for event in tie if operations[event[3]].index in kept] for tie in ties)
-    before = {operations[b].index: operations[a].index for tie in of_kept for a, b in _again(operations, tie)}
-    remembering = _remembering(model, before)
-    validity, order = judged(remembering, loose)
+    validity, order = judged(remembering(model, before), loose)
     if validity is not Validity.VALID:
         return None if validity is Validity.UNKNOWN else operations
     place = {index: number for number, index in enumerate(order)}
@@ -136,28 +166,3 @@ def _placed(
             change = {"return_": position} if is_return else {"call": position}
             found[place] = with_fields(found[place], **change)
     return found
-
-
-def _remembering(model: Model, before: Mapping[int, int]) -> Model:
-    """The model where each operation in `before` is possible only after the one that it names."""
-    awaited = frozenset(before.values())
-
-    def step(state: State, operation: Operation) -> tuple[Step, ...]:
-        inner, done = cast("tuple[State, tuple[int, ...]]", state)
-        index = operation.index
-        if index in before:
-            if before[index] not in done:
-                return ()
-            done = tuple(each for each in done if each != before[index])
-        if index in awaited:
-            done = tuple(sorted((*done, index)))
-        return tuple((output, (following, done)) for output, following in model.step(inner, operation))
-
-    def beside(operation: Operation) -> Hashable:
-        own = operation.index if operation.index in before or operation.index in awaited else None
-        return model.beside(operation), own
-
-    plain = Model("", model.functions, model.initial, model.step)
-    names = "is_read", "is_reset", "observes", "marks", "access", "blind", "narrowed"
-    hints = {each: getattr(plain, each) for each in names}
-    return replace(model, initial=(model.initial, ()), step=step, beside=beside, **hints)

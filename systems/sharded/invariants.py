@@ -259,5 +259,6 @@ MONITORS: tuple[Monitor, ...] = (OneOwner(), InOrder(), Balanced(), MovesWhole()
 
 
 def shown(configuration: Configuration) -> str:
-    """The configuration in a few words: "configuration 3 (g1 g1 g2)"."""
-    return f"configuration {configuration.number} ({' '.join(owner or 'nobody' for owner in configuration.owners)})"
+    """The configuration in a few words."""
+    owners = " ".join(owner or "nobody" for owner in configuration.owners)
+    return f"configuration {configuration.number} (the owners from shard 0 on: {owners})"

@@ -322,7 +322,7 @@ def test_a_fault_after_the_heal_does_not_make_up_for_faults_that_turned_all_clie
 
 
 def test_writes_after_a_permanent_crash_are_counted_apart():
-    tested = run("paxos", faults=[Fault(family="crash", on="s5", at="100ms")], operations=30).record.tested
+    tested = run("paxos", faults=[Fault(family="crash", on="s5", at="100ms", lasts="1s")], operations=30).record.tested
     assert tested.writes_during_faults == 0 < tested.writes_after_crashes <= tested.writes
     assert f"0 writes during faults ({tested.writes_after_crashes} more with only permanent crashes)" in tested.phrase
 

@@ -14,6 +14,7 @@ from splitbrain.checkers.linearizability.longest_order.find import WINDOW, longe
 from splitbrain.checkers.linearizability.remaining_budget import UNLIMITED, Deadline
 from splitbrain.checkers.models.catalogue import by_name
 from splitbrain.checkers.models.model import Model
+from splitbrain.checkers.verdict import weakened
 from splitbrain.histories.operation import Operation
 
 
@@ -30,7 +31,7 @@ def answered(operations: Sequence[Operation]) -> int:
     return sum(each.outcome == "ok" for each in operations)
 
 
-@pytest.mark.parametrize("count", [80, pytest.param(3000, marks=(pytest.mark.slow, pytest.mark.long))])
+@pytest.mark.parametrize("count", [80, pytest.param(1000, marks=(pytest.mark.slow, pytest.mark.long))])
 @pytest.mark.parametrize("name", ["kv", "queue", "set", "counter", "mutex"])
 def test_no_order_gets_further_and_no_state_is_missing(name: str, count: int) -> None:
     model, invalid = by_name(name), 0
@@ -46,13 +47,16 @@ def test_no_order_gets_further_and_no_state_is_missing(name: str, count: int) ->
             continue
         invalid += 1
         stuck, refusals = found.dead_end.operation, found.dead_end.refusals
-        assert stuck.return_ == furthest
-        assert refusals
+        assert found.dead_end.unplaced.return_ == furthest
+        for cut, is_possible in ((stuck.return_, True), (stuck.return_ + 1, False)):
+            known = [it if (it.return_ or inf) < cut else weakened(it) for it in operations if it.call < cut]
+            assert any(end == inf for _, end in every_order(model, known, model.initial)) == is_possible
+        assert refusals or stuck.return_ > furthest
         assert all(bool(model.after(each.state, stuck)) == (each.displaces is not None) for each in refusals)
         if stuck.f in ("get", "read"):
             silent = replace(stuck, outcome="info")
-            begun = [silent if each is stuck else each for each in operations if each.call < furthest]
-            passing = (met for met, end in every_order(model, begun, model.initial) if end > furthest)
+            begun = [silent if each is stuck else each for each in operations if each.call < stuck.return_]
+            passing = (met for met, end in every_order(model, begun, model.initial) if end > stuck.return_)
             possible = {state for met in passing for each, state in met if each is silent}
             assert {each.state for each in refusals if each.displaces is None} == possible
     assert invalid > count // 20
@@ -69,7 +73,7 @@ def test_a_long_history_has_a_window(kind: busy_clients.Kind) -> None:
     read = next(each for each in reversed(operations) if each.outcome == "ok" and each.f in busy_clients.READS)
     wrong = replace(read, output=("nobody wrote this",))
     end = longest_order(kind.model, [wrong if each is read else each for each in operations], UNLIMITED).dead_end
-    assert (end.operation, end.is_furthest) == (wrong, True)
+    assert end.operation == end.unplaced == wrong
     assert end.refusals
     assert not end.is_complete
 

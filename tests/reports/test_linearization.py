@@ -1,7 +1,8 @@
 """The drawing of an order: its words, and that its geometry tells the truth."""
 
 import re
-from itertools import combinations, pairwise
+from itertools import combinations, pairwise, product
+from random import Random
 
 import pytest
 from samples import busy_clients, valid_histories
@@ -41,12 +42,36 @@ def found(history, model):
             },
         ),
         ("set", [(0, "add", 3, None, "ok", 0, 1), (1, "read", None, (), "ok", 2, 3)], {"{3}": "the answer lacks {3}"}),
+        (
+            "counter",
+            [(0, "inc", None, 7, "ok", 1, 6), (1, "read", None, 1, "ok", 2, 3)],
+            {"0": "the answer would be 1, not 7"},
+        ),
         (TICKETS, [(0, "next", None, 2, "ok", 0, 1)], {"0": "the answer would be 1, not 2"}),
     ],
 )
 def test_each_possible_state_says_why_it_refuses(model, steps, reasons):
     (drawing,) = found(build(steps), model).drawings
     assert {row.state: row.reason for row in drawing.states} == reasons
+
+
+def test_equal_times_keep_the_order_of_each_client():
+    """Each history has a last read of 9. Its possible states are the answers that would make the history valid."""
+    choose, compared = Random(1), 0
+    for _ in range(40):
+        records = []
+        for client, call in product((0, 1), (1, 2)):
+            write = {"op": "write", "in": 2 * client + call, "out": None}
+            read = {"op": "read", "in": None, "out": choose.randint(0, 4)}
+            records.append({"client": client, **choose.choice((write, write, read)), "call": call, "return": call + 1})
+        last = {"client": 2, "op": "read", "in": None, "call": 6, "return": 7}
+        histories = {value: History.from_records([*records, {**last, "out": value}]) for value in (*range(5), 9)}
+        right = {str(value) for value, each in histories.items() if linearizable("register:0").check(each, Budget())}
+        (drawing,) = found(histories[9], "register:0").drawings
+        assert (drawing.order.dead_end.operation.output == 9) == bool(right)
+        assert not right or {row.state for row in drawing.states} == right
+        compared += histories[9].coarse and bool(right)
+    assert compared > 10
 
 
 def test_bars_overlap_as_in_time_and_points_ascend_inside_them():

@@ -1,7 +1,7 @@
 """Tries the orders of a few operations, to learn in which states an impossible answer could have been given."""
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import count
@@ -34,15 +34,16 @@ class Refusal:
 
 @dataclass(frozen=True)
 class DeadEnd:
-    """The first operation to return that an order has no place for.
+    """The `operation` whose answer makes the history impossible. `is_complete`: no state is missing in `refusals`.
 
-    `is_complete` says that the `refusals` have all possible states, and `is_furthest` that no order ends later.
+    `unplaced` is the first operation to return that the order lacks, usually the same one. But if a read has seen the
+    value of a compare-and-set that later answers "no", the order ends at the read already.
     """
 
     operation: Operation
+    unplaced: Operation
     refusals: Sequence[Refusal]
     is_complete: bool
-    is_furthest: bool
 
 
 def return_of(operation: Operation) -> float:
@@ -72,6 +73,7 @@ class Search:
     """The orders of operations from some `states` until `stuck` returns, beginning with those near a `known` order.
 
     `longest` is the order that gets furthest, and `unplaced` the first operation to return that it lacks.
+    `before` has, by index, an operation that must come before another although they overlap.
 
     Where the model refuses the answer of `stuck`, the search goes on as if it had given another. The state counts as
     possible only if all earlier answers fit then.
@@ -81,6 +83,7 @@ class Search:
         self,
         model: Model,
         operations: Sequence[Operation],
+        before: Mapping[int, int],
         stuck: Operation,
         states: Sequence[State],
         known: Sequence[Operation],
@@ -90,6 +93,7 @@ class Search:
         # In the order of returns, so that the lowest bit that a path lacks is the operation that is due first.
         self._operations = sorted((each for each in operations if each.call < return_of(stuck)), key=return_of)
         self._bits = {each.index: 1 << place for place, each in enumerate(self._operations)}
+        self._awaited = {index: self._bits.get(before.get(index, -1), 0) for index in self._bits}
         self._answered = (1 << sum(each.return_ is not None for each in self._operations)) - 1
         self._goal = self._bits[stuck.index].bit_length()
         self._seen: defaultdict[Hashable, list[int]] = defaultdict(list)
@@ -132,7 +136,8 @@ class Search:
     def _next(self, path: _Path) -> Iterator[Operation]:
         """The operations that real time allows to come next."""
         due = self._operations[_reach(path) :]
-        return (each for each in due if not due[0].precedes(each) and not path.done & self._bits[each.index])
+        left = (each for each in due if not path.done & self._bits[each.index])
+        return (each for each in left if not due[0].precedes(each) and not self._awaited[each.index] & ~path.done)
 
     def _extended(self, path: _Path, operation: Operation) -> Iterator[_Path]:
         self._steps += 1

@@ -6,7 +6,7 @@ tries the other orders of the last operations. So the work in Python grows only 
 
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from typing import Final
@@ -17,9 +17,9 @@ from ...models.model import Model, State
 from ...models.values import canonical
 from ...verdict import Validity, weakened
 from ..engines.choose import decide
-from ..evidence.excerpt import prefix
 from ..prepare import relevant
 from ..remaining_budget import BETWEEN_LOOKS, Deadline
+from ..ties import remembering
 from ..verify import is_linearization
 from .dead_end import DeadEnd, Search, return_of
 
@@ -46,26 +46,31 @@ class Order:
 
 
 def longest_order(
-    model: Model, operations: Sequence[Operation], clock: Deadline, suspect: Operation | None = None
+    model: Model,
+    operations: Sequence[Operation],
+    clock: Deadline,
+    suspect: Operation | None = None,
+    before: Mapping[int, int] = {},
 ) -> Order | None:
     """The order that explains the answers of one object up to the latest return; None if none is found in time.
 
-    `suspect` is an operation near which the order probably ends. It only saves time.
+    `suspect` is an operation near which the order probably ends. It only saves time. `before` has the order of each
+    client's operations where equal times make them overlap, as `ties.loosened` gives it.
     """
     operations = relevant(model, operations)
     try:
-        proposed, stuck = _until_first_failure(model, operations, clock, suspect)
+        proposed, stuck = _until_first_failure(model, operations, before, clock, suspect)
         model = model.specialised(operations) if model.specialised else model
         order = _followed(model, proposed, clock)
     except TimeoutError:
         return None
     if stuck is not None:
-        order = _to_dead_end(model, operations, order, stuck, clock)
+        order = _to_dead_end(model, operations, before, order, stuck, clock)
     return order if _is_verified(model, operations, order) else None
 
 
 def _until_first_failure(
-    model: Model, operations: Sequence[Operation], clock: Deadline, suspect: Operation | None
+    model: Model, operations: Sequence[Operation], before: Mapping[int, int], clock: Deadline, suspect: Operation | None
 ) -> tuple[Sequence[Operation], Operation | None]:
     """A linearization of the history before its first impossible return, and the operation that returns there."""
     by_index = {each.index: each for each in operations}
@@ -76,9 +81,15 @@ def _until_first_failure(
         """A linearization of the history up to so many answers."""
         if not answers:
             return ()
-        cut = int(return_of(returns[answers - 1])) + 1
-        part = relevant(model, prefix(model, operations, cut))
-        result = decide(model.specialised(part) if model.specialised else model, part, clock.left())
+        cut = return_of(returns[answers - 1])
+        begun = (each for each in operations if each.call <= cut)
+        part = relevant(model, [each if return_of(each) <= cut else weakened(each) for each in begun])
+        fitted = model.specialised(part) if model.specialised else model
+        result = decide(fitted, part, clock.left())
+        if len(_in_turn(result.order, before)) < len(result.order):
+            present = {each.index for each in part}
+            awaited = {later: earlier for later, earlier in before.items() if earlier in present}
+            result = decide(remembering(fitted, awaited), part, clock.left())
         if result.validity is Validity.UNKNOWN or clock.spent():
             raise TimeoutError
         return result.order if result.validity is Validity.VALID else None
@@ -93,8 +104,18 @@ def _until_first_failure(
         else:
             possible, guess = answers, answers + stride
         stride *= 2
-    order = [by_index[index] for index in order_with(possible) or ()]
+    order = [by_index[index] for index in _in_turn(order_with(possible) or (), before)]
     return order, returns[possible] if possible < len(returns) else None
+
+
+def _in_turn(order: Sequence[int], before: Mapping[int, int]) -> Sequence[int]:
+    """The order up to the first operation that overtakes an earlier one of its client."""
+    placed: set[int | None] = {None}
+    for place, index in enumerate(order):
+        if before.get(index) not in placed:
+            return order[:place]
+        placed.add(index)
+    return order
 
 
 def _followed(model: Model, proposed: Sequence[Operation], clock: Deadline) -> Order:
@@ -120,20 +141,20 @@ def _points(model: Model, states: tuple[State, ...], operations: Iterable[Operat
 
 
 def _to_dead_end(
-    model: Model, operations: Sequence[Operation], order: Order, stuck: Operation, clock: Deadline
+    model: Model,
+    operations: Sequence[Operation],
+    before: Mapping[int, int],
+    order: Order,
+    stuck: Operation,
+    clock: Deadline,
 ) -> Order:
     """The order with the best end that a search among its last operations finds."""
     fixed = order.operations[: len(order.operations) - len(order.points)]
     states = order.points[0].before if order.points else (model.initial,)
     placed = {each.index for each in fixed}
     free = [each for each in operations if each.index not in placed]
-    search = Search(model, free, stuck, states, order.operations[len(fixed) :], clock)
-    is_furthest = search.unplaced is stuck or (search.is_complete and not fixed)
-    if search.unplaced is not stuck:
-        # As when a read saw the value of a compare-and-set that later answers "no". The engine went on to that answer,
-        # but with all answers known, the order ends at the read.
-        search = Search(model, free, search.unplaced, states, search.longest, clock)
-    dead_end = DeadEnd(search.stuck, search.refusals, search.is_complete and not fixed, is_furthest)
+    search = Search(model, free, before, stuck, states, order.operations[len(fixed) :], clock)
+    dead_end = DeadEnd(stuck, search.unplaced, search.refusals, search.is_complete and not fixed)
     return Order((*fixed, *search.longest), tuple(_points(model, states, search.longest))[-WINDOW:], dead_end)
 
 
@@ -141,7 +162,7 @@ def _is_verified(model: Model, operations: Sequence[Operation], order: Order) ->
     """Whether it is a linearization, if those operations may be left out that were still open at its dead end."""
     indexes = [each.index for each in order.operations]
     if order.dead_end is not None:
-        end, placed = return_of(order.dead_end.operation), set(indexes)
+        end, placed = return_of(order.dead_end.unplaced), set(indexes)
         begun = (each for each in operations if each.call < end)
         operations = [each if each.index in placed or return_of(each) < end else weakened(each) for each in begun]
     return is_linearization(model, operations, indexes)
