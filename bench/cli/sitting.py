@@ -10,7 +10,7 @@ from typing import Final
 
 import click
 from msgspec import UNSET
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.summary import Line
@@ -146,11 +146,14 @@ class Sitting:
     def _show_early(self, row: Row) -> None:
         """The repeats of a failed aimed run can take minutes, so its failure is shown before them."""
         failure = row.system, row.key, is_certain(row)
-        is_counted = any((each.system, each.key) == (row.system, row.key) for each in self._tally.groups)
-        if row.plan and row.number >= 0 and not is_counted and failure not in self._foretold:
+        if row.plan and row.number >= 0 and not self._is_counted(row) and failure not in self._foretold:
             self._foretold.add(failure)
             self._status.clear()
             announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
+
+    def _is_counted(self, row: Row) -> bool:
+        """Whether the campaign has a cause with this failure."""
+        return any((each.system, each.key) == (row.system, row.key) for each in self._tally.groups)
 
     def _count_unfinished(self) -> None:
         """Count the failures of the tests that Ctrl-C has given up."""
@@ -163,7 +166,7 @@ class Sitting:
         repeat = self._repeats.repeat(row)
         self._count_repeat(repeat)
         self._count_seconds(row.others or ())
-        if repeat.repeats == "measure" and repeat.found_by:
+        if repeat.repeats == "measure":
             self._beside_example(int(repeat.of), [repeat])
 
     def _tell(self, row: Row) -> None:
@@ -173,7 +176,7 @@ class Sitting:
         self._count_seconds(row.others or ())
 
     def _beside_example(self, example: int, repeats: Iterable[Repeat]) -> None:
-        """Repeats of an example have failed. Another failure among them is mostly the same bug, and is only shown.
+        """Take repeats of an example. Another failure among them is mostly the same bug, and is only shown.
 
         Beside a known cause it is a cause of its own, because the campaign would otherwise pass.
         """
@@ -181,7 +184,7 @@ class Sitting:
         is_known = any(group.known for group in groups if example in (each.number for each in group.examples))
         for row in repeats:
             failure = row.system, row.key, True
-            if any((each.system, each.key) == (row.system, row.key) for each in self._tally.groups):
+            if not row.found_by or self._is_counted(row):
                 continue
             if is_known:
                 self._count_seconds([row])
@@ -219,12 +222,14 @@ class Sitting:
         had_results = {row.number for group in self._tally.groups.values() for row in group.examples if row.tested}
         durations: list[float] = []
         places = {job.number: Path(str(job.directory)) for job in (*first, *further)}
+        tests = {job.number: job.test for job in (*first, *further)}
         waiting = {job.number for job in (*first, *further) if job.shrink_seconds}
         self._shrinking = dict.fromkeys(waiting, "the campaign was interrupted")
 
         def tell(row: Row) -> None:
             put_in_place(row, places[row.number])
-            self._beside_example(row.number, row.others or ())
+            again = Repeat(**asdict(replace(row, directory="")), of="", repeats="second", test=tests[row.number])
+            self._beside_example(row.number, [again, *(row.others or ())])
             if row.number in waiting:
                 waiting.remove(row.number)
                 self._shrinking[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence

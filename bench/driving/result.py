@@ -94,9 +94,10 @@ def with_place(record: RunRecord, blamed: int) -> RunRecord:
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:
     """What happened in a run that nobody asked for; `watched` says whether its invariants were looked at."""
     is_elsewhere = test.remote is not None or system.cluster is not None
+    on_loss = "{}; check its host, and run again" if is_elsewhere else EXCUSED + "after a fault beyond its model, {}"
     unwatched = f"the invariants of {test.system} are checked only in the simulator; run it there too"
     return (
-        *(f"{lost}; check its host, and run again" if is_elsewhere else lost for lost in played.summary.lost),
+        *(on_loss.format(lost) for lost in played.summary.lost),
         *played.summary.warnings,
         *_excused(played.summary.crashes),
         *played.world.warnings,

@@ -51,7 +51,14 @@ def judging(
     """
     begun = monotonic()
     staged = gated(checkers, history, budget, requested=requested)
-    verdicts = [next(each) for each in staged]
+    verdicts: list[Verdict] = []
+    try:
+        verdicts.extend(map(next, staged))
+    except KeyboardInterrupt:
+        if all(verdict.validity is not Validity.INVALID for verdict in verdicts):
+            raise
+        yield Verdicts(tuple(verdicts), interrupted=True)  # No later checker could undo that.
+        return
     if all(verdict.validity is not Validity.INVALID for verdict in verdicts):
         yield Verdicts(tuple(verdicts))
         return

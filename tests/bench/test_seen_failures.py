@@ -14,8 +14,9 @@ from made_up_runs import SITES, STORE, MadeUpRuns
 from stored_plans import stored
 from traced import needs_tracer
 
-from splitbrain import Fault, Request, Test, Trigger, run, verify
+from splitbrain import Budget, Fault, Request, Test, Trigger, Validity, linearizable, run, verify
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.judging.stages import judging
 
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
 SEARCH = ["run", *TEST, "--until-failure", "--seeds", "8", "--shrink"]
@@ -204,9 +205,21 @@ def test_a_run_that_is_interrupted_after_its_violation_has_failed(name, finder):
 
 @needs_tracer
 @pytest.mark.slow
-@pytest.mark.parametrize(("family", "is_tolerated"), [("power", True), ("disk.torn", False)])
-def test_beyond_the_tolerance_a_tolerated_fault_excuses_no_crash(family, is_tolerated):
-    faults, options = [Fault(family=family, at="200ms", lasts="100ms", delay="1ms")], {"flaw": "never-restarts"}
+@pytest.mark.parametrize(("family", "delay", "is_tolerated"), [("power", "1ms", True), ("disk.torn", 0, False)])
+def test_beyond_the_tolerance_a_tolerated_fault_excuses_no_crash(family, delay, is_tolerated):
+    faults, options = [Fault(family=family, at="200ms", lasts="100ms", delay=delay)], {"flaw": "never-restarts"}
     result = run(STORE, world="simulated", faults=faults, options=options, time="1s", beyond_tolerance=True)
     assert (result.grade == "crashed") == is_tolerated
     assert any(text.startswith("excused: ") for text in result.record.warnings) != is_tolerated
+
+
+def test_ctrl_c_in_a_later_checker_leaves_the_verdict_of_an_earlier_one():
+    class Interrupted:
+        name = "slow"
+
+        def check(self, history, budget):
+            raise KeyboardInterrupt
+
+    history = run(stored("stale backup")).history
+    (judged,) = judging(history, [linearizable("kv"), Interrupted()], Budget())
+    assert (judged.verdicts[0].validity, judged.interrupted) == (Validity.INVALID, True)

@@ -28,7 +28,7 @@ from splitbrain.bench.shrinking.steps import (
     simpler_values,
     timed_faults,
 )
-from splitbrain.reports.failure import cause
+from splitbrain.reports.failure import cause, failure_of
 from splitbrain.support.units import MILLISECOND
 
 BUGS = ("sequential", "lost broadcast", "reused offset")
@@ -120,7 +120,8 @@ def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_sm
     result = run(replace(test, plan=replace(test.plan, faults=(*test.plan.faults, loss))))
     shrunk = shrink(result)
     assert shrunk.result is not None
-    assert len(shrunk.result.history) <= 3
+    assert failure_of(shrunk.result).anomaly == "stale read"  # Besides the wrong read, a right one gives it that name.
+    assert len(shrunk.result.history) <= 4
 
 
 def test_values_become_small_and_stay_in_order() -> None:
