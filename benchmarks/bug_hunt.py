@@ -19,10 +19,10 @@ from itertools import cycle
 import click
 from msgspec.structs import replace
 
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.loop import Executor, until, work_off
-from splitbrain.bench.campaign.pool import Pool
-from splitbrain.bench.campaign.row import NOT_STARTED, Row
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.loop import Executor, until, work_off
+from splitbrain.bench.campaign.running.pool import Pool
+from splitbrain.bench.campaign.running.row import NOT_STARTED, Row
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.driving.preparation import plan_of

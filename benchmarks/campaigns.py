@@ -21,13 +21,13 @@ from tempfile import TemporaryDirectory
 
 import click
 
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.loop import work_off
-from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.pool import Pool
-from splitbrain.bench.campaign.row import Row
-from splitbrain.bench.campaign.store import Store, read_rows
-from splitbrain.bench.campaign.tally import Tally
+from splitbrain.bench.campaign.counting.tally import Tally
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.loop import work_off
+from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.pool import Pool
+from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.running.store import Store, read_rows
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.worlds.processes.throttling import tree

@@ -16,10 +16,10 @@ from pathlib import Path
 import click
 
 from splitbrain import Test
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.loop import work_off
-from splitbrain.bench.campaign.pool import Pool
-from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.loop import work_off
+from splitbrain.bench.campaign.running.pool import Pool
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.support.cores import cores
 
 FOLDER = Path(__file__).resolve().parent / "correct_services"

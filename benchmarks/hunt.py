@@ -21,12 +21,12 @@ from known_bugs import adopt_orphans, cpu_seconds
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.loop import work_off
-from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.pool import Pool
-from splitbrain.bench.campaign.row import NOT_STARTED, Row
-from splitbrain.bench.campaign.search_jobs import SearchJobs
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.loop import work_off
+from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.pool import Pool
+from splitbrain.bench.campaign.running.row import NOT_STARTED, Row
+from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.reports.sites import SiteCoverage
 
 

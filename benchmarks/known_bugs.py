@@ -31,10 +31,10 @@ from msgspec.structs import replace
 
 from splitbrain import RunResult, Test, run
 from splitbrain.bench.aiming.risks import with_aim
-from splitbrain.bench.campaign.job import Job, carry_out
-from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.row import Row
-from splitbrain.bench.campaign.search_jobs import SearchJobs
+from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.worlds.databases.programs import versions
 from splitbrain.errors import ContractError, SplitbrainError, UsageError

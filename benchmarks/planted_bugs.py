@@ -15,10 +15,10 @@ from pathlib import Path
 import click
 
 from splitbrain import Test
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.loop import until
-from splitbrain.bench.campaign.pool import Pool
-from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.loop import until
+from splitbrain.bench.campaign.running.pool import Pool
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.nemesis.selection import PLANNER
 from splitbrain.support.cores import cores
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 __version__ = "0.6.0"
 
 if TYPE_CHECKING:
-    from .bench.campaign.frame import campaign_results as campaign_results
+    from .bench.campaign.counting.frame import campaign_results as campaign_results
     from .bench.definition.generators import Generator as Generator
     from .bench.definition.generators import Mix as Mix
     from .bench.definition.generators import PerKey as PerKey
@@ -97,7 +97,7 @@ if TYPE_CHECKING:
     from .systems.system import minority as minority
 
 _MODULES = {
-    "bench.campaign.frame": ("campaign_results",),
+    "bench.campaign.counting.frame": ("campaign_results",),
     "bench.definition.generators": ("Generator", "Mix", "PerKey", "Repeat", "Request"),
     "bench.suites.seeds": ("seeds",),
     "bench.run": ("RunResult", "run"),

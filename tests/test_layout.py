@@ -34,6 +34,7 @@ ORDERS = {
         ),
         *("shrinking", "aiming", "exploring", "campaign", "labs", "suites", "serving", "cli"),
     ),
+    "bench.campaign": ("running", "counting", "remembering", "showing", "search", "sitting"),
     "bench.worlds": (
         *("actions", "traceback_lines", "crash", "loops", "world", "provenance", "abilities", "kind"),
         *("assertions", "base", "nodes", "services", "processes", "shims", "ssh", "tracer"),

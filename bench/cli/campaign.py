@@ -19,22 +19,24 @@ from splitbrain.reports.words import printable
 from splitbrain.support.units import SECOND
 from splitbrain.systems.running.names import public
 
-from ..campaign import words
-from ..campaign.code_version import changes, code_of, names_of
-from ..campaign.examples import Keeping, place_of
-from ..campaign.job import Job
-from ..campaign.junit import junit as junit_of
-from ..campaign.markdown import markdown as markdown_of
-from ..campaign.memory import CAUSES, Memory, as_text
-from ..campaign.night import Night
-from ..campaign.nights import prune, recall
-from ..campaign.page import PAGE, overview, redirect_to
-from ..campaign.plan import Plan
-from ..campaign.pool import Limits, Pool
-from ..campaign.search_jobs import SearchJobs
-from ..campaign.store import ROWS, About, Store, campaigns, create, read_about
-from ..campaign.tally import Tally
-from ..campaign.triage import Triage, triage_of
+from ..campaign.counting.examples import Keeping, place_of
+from ..campaign.counting.tally import Tally
+from ..campaign.remembering.memory import CAUSES, Memory, as_text
+from ..campaign.remembering.night import Night
+from ..campaign.remembering.nights import prune, recall
+from ..campaign.remembering.triage import Triage, triage_of
+from ..campaign.running.code_version import changes, code_of, names_of
+from ..campaign.running.early_verdicts import EarlyVerdicts
+from ..campaign.running.job import Job
+from ..campaign.running.plan import Plan
+from ..campaign.running.pool import Limits, Pool
+from ..campaign.running.search_jobs import SearchJobs
+from ..campaign.running.store import PAGE, ROWS, About, Store, campaigns, create, read_about
+from ..campaign.showing import words
+from ..campaign.showing.junit import junit as junit_of
+from ..campaign.showing.markdown import markdown as markdown_of
+from ..campaign.showing.page import overview, redirect_to
+from ..campaign.sitting import Sitting
 from ..definition import catalogue
 from ..directories.directory import explained, link_latest
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
@@ -44,7 +46,6 @@ from . import completion
 from .campaign_file import Contents, of_tests, read
 from .commands import keep_failing
 from .common_options import runs_dir, shrinking
-from .early_verdicts import EarlyVerdicts
 from .help import COMMON_OF_TESTS, OF_TESTS, Command
 from .jobs import jobs, jobs_option
 from .json_output import Document, Output, absent_document, json_option, path_of, tally_document
@@ -52,12 +53,11 @@ from .option_types import length, number, size
 from .project_defaults import isolation
 from .result_files import WRITTEN, require_folder, written
 from .run_options import Requested, run_options
-from .sitting import Sitting
-from .terminal import announce, show, shown_path
+from .terminal import Status, announce, show, shown_path
 from .verbosity import verbosity, verbosity_options
 
 if TYPE_CHECKING:
-    from ..campaign.dask_pool import Cluster
+    from ..campaign.running.dask_pool import Cluster
 
 SEEDS: Final = 100
 """How many each test gets if nothing is said."""
@@ -161,7 +161,7 @@ def command(
         at_once = 1 if all(test.alone for test in plan.tests) else jobs()
         executor, where = Pool(at_once, limits, early=early), f"{at_once} at once" if at_once > 1 else "one at a time"
     else:
-        from ..campaign.dask_pool import Cluster as Dask  # which few have
+        from ..campaign.running.dask_pool import Cluster as Dask  # which few have
 
         executor, where = Dask(cluster, limits, plan.tests), f"on {cluster}"
         at_once = executor.threads
@@ -174,7 +174,13 @@ def command(
         tally = night.tally
         keep_failing(lambda: tally.failures)
         sitting = Sitting(
-            night, store, Keeping(directory, plan, tally, keep, shrink_seconds, at_once), search, max_failures, early
+            night,
+            store,
+            Keeping(directory, plan, tally, keep, shrink_seconds, at_once),
+            search,
+            max_failures,
+            early,
+            Status(),
         )
         announce(sitting.beginning(where))
         with executor, sitting.shown():

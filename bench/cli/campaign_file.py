@@ -12,7 +12,7 @@ import click
 
 from splitbrain.errors import SplitbrainError, UsageError
 
-from ..campaign.job import Job
+from ..campaign.running.job import Job
 from .option_types import duration
 from .run_options import Requested, run_options
 

@@ -18,8 +18,8 @@ from splitbrain.reports.story.story import Event, Story
 from splitbrain.reports.words import printable_json
 from splitbrain.support.units import SECOND
 
-from ..campaign.row import Row
-from ..campaign.tally import Tally
+from ..campaign.counting.tally import Tally
+from ..campaign.running.row import Row
 from ..definition.test import Test
 from ..directories.directory import Results, read_results
 from ..directories.names import REPORT, SMALLEST
@@ -28,8 +28,8 @@ from ..keeper import results_of
 from .terminal import shown_path
 
 if TYPE_CHECKING:
-    from ..campaign.causes import Cause
-    from ..campaign.triage import Absent
+    from ..campaign.counting.causes import Cause
+    from ..campaign.remembering.triage import Absent
     from ..run import RunResult
 
 SCHEMA: Final = 1
@@ -88,7 +88,7 @@ def result_document(result: "RunResult") -> Document:
 
 def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Document:
     """Many tests: their verdicts, and the causes of those that did not pass. `place_of` finds a test's directory."""
-    from ..campaign.causes import causes_of  # A single run does without it.
+    from ..campaign.counting.causes import causes_of  # A single run does without it.
 
     causes = [_cause_document(cause, place_of) for cause in causes_of(tally, place_of)]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}

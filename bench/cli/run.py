@@ -13,13 +13,14 @@ from splitbrain.reports.summary import Line
 from splitbrain.support.interrupts import PRESSES
 
 from ..aftermath import Aftermath
-from ..campaign.causes import causes_of
-from ..campaign.job import Job
-from ..campaign.junit import junit as junit_of
-from ..campaign.row import Row
-from ..campaign.tally import Tally
-from ..campaign.triage import Triage
-from ..campaign.words import last_line
+from ..campaign.counting.causes import causes_of
+from ..campaign.counting.tally import Tally
+from ..campaign.remembering.triage import Triage
+from ..campaign.running.job import Job
+from ..campaign.running.row import Row
+from ..campaign.search import Search
+from ..campaign.showing.junit import junit as junit_of
+from ..campaign.showing.words import last_line
 from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import place
@@ -30,14 +31,13 @@ from .commands import keep_failing
 from .common_options import draw_seed, runs_dir, shrinking
 from .explain import explain_run
 from .help import COMMON_OF_TESTS, OF_TESTS, Command
-from .jobs import jobs_option
+from .jobs import jobs, jobs_option
 from .json_output import Document, Output, json_option, result_document, tally_document
 from .option_types import number
 from .project_defaults import isolation
 from .result_files import WRITTEN, require_folder, written
 from .run_options import Requested, run_options
 from .run_output import run_and_show
-from .search import Search
 from .series import Series, row_lines
 from .terminal import announce, reporter, show
 from .verbosity import verbosity_options
@@ -158,7 +158,7 @@ def run_many(job: Job, series: Series, drawn: str) -> None:
     announce(f"running {name}, {series.seeds} seeds from {job.test.seed}{drawn}")
     aftermath = Aftermath("the search", lambda: series.tally.failures)
     with reporter(name) as progress, aftermath, suppress(KeyboardInterrupt):
-        Search(job, series, CAMPAIGN, progress).run()
+        Search(job, series, CAMPAIGN, progress, jobs()).run()
     with PRESSES.held():
         series.close()
         show([Line(f"note: {text}", "unsure") for text in aftermath.notes])

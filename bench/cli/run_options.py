@@ -13,7 +13,7 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.database import programs_of
 
 from ..aiming.sizes import SIZES
-from ..campaign.job import Job
+from ..campaign.running.job import Job
 from ..definition import arguments, catalogue
 from ..definition.arguments import Option
 from ..definition.test import OPTIONS, Test
@@ -61,7 +61,7 @@ class Requested:
         """The test as work for a process, with what else is asked for."""
         budget = (self.budget.seconds, self.budget.configurations, self.budget.bytes)
         if self.coverage:
-            from ..campaign.tracing import require_traceable  # coverage.py is slow to load
+            from ..campaign.running.tracing import require_traceable  # coverage.py is slow to load
 
             require_traceable(test)
         fixed = tuple(name for name in SIZES if self.fields.get(name) is not None)

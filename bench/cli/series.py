@@ -13,14 +13,14 @@ from splitbrain.errors import ContractError
 from splitbrain.reports.failure import UNWEIGHED
 from splitbrain.reports.summary import TONES, Line
 
-from ..campaign.row import NOT_STARTED, Row
-from ..campaign.tally import Tally
-from ..campaign.words import counted, excuse_lines, totals
+from ..campaign.counting.tally import Tally
+from ..campaign.running.early_verdicts import early_sentence, is_certain
+from ..campaign.running.row import NOT_STARTED, Row
+from ..campaign.showing.words import counted, excuse_lines, totals
 from ..definition.catalogue import declared_name
 from ..directories.directory import link_latest
 from ..exits import INVALID, NOT_A_PASS, worst
 from ..second_failures import second_failure_lines
-from .early_verdicts import early_sentence, is_certain
 from .terminal import announce, rows, show
 from .verbosity import verbosity
 

@@ -73,6 +73,18 @@ class Status:
         if live is not None:
             live.stop()
 
+    def show(self, lines: Sequence[Line]) -> None:
+        self.clear()
+        show(lines)
+
+    def announce(self, text: str) -> None:
+        self.clear()
+        announce(text)
+
+    def complain(self, text: str) -> None:
+        self.clear()
+        echo(f"splitbrain: {printable(text)}", err=True)
+
 
 class Reporter:
     """Says what is being done, now and then: in place on a terminal, line by line elsewhere.

@@ -15,7 +15,7 @@ from splitbrain.reports.summary import Line
 from splitbrain.reports.words import printable
 from splitbrain.systems.database import programs_of
 
-from ..campaign.versions import Tally, comparisons
+from ..campaign.counting.versions import Tally, comparisons
 from ..definition.test import Test
 from ..directories.directory import find_run, place, read_checkers, read_plan, read_record, read_recorded
 from ..driving.preparation import resolve

@@ -6,8 +6,8 @@ from datetime import datetime
 
 from splitbrain.reports.words import counted
 
-from ..campaign.memory import Mark, Memory, Remembered, Summary, headline, in_order, tone_of
-from ..campaign.page import PAGE
+from ..campaign.remembering.memory import Mark, Memory, Remembered, Summary, headline, in_order, tone_of
+from ..campaign.running.store import PAGE
 from ..directories.names import REPORT
 
 

@@ -15,11 +15,10 @@ from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.cause import alike, title
 from splitbrain.reports.words import variant
 
-from ..campaign.memory import CAUSES, Memory, Remembered, headline, read_memory
-from ..campaign.page import PAGE
-from ..campaign.row import Row
-from ..campaign.store import ROWS, Labels, read_labels
-from ..campaign.tally import Symptom, is_known, shown_name
+from ..campaign.counting.tally import Symptom, is_known, shown_name
+from ..campaign.remembering.memory import CAUSES, Memory, Remembered, headline, read_memory
+from ..campaign.running.row import Row
+from ..campaign.running.store import PAGE, ROWS, Labels, read_labels
 from ..directories.kept_runs import KeptRun, kept_run
 from ..directories.names import CAMPAIGN, REPORT, RESULTS, SMALLEST, TEST
 from ..exits import INVALID, VALID, of_grade

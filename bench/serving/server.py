@@ -14,7 +14,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 
 from splitbrain.reports.templating import render_template
 
-from ..campaign.page import PAGE
+from ..campaign.running.store import PAGE
 from ..directories.names import REPORT
 from .index import RunIndex
 

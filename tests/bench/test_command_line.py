@@ -15,8 +15,8 @@ import msgspec
 import pytest
 from little_room import little_room
 
-from splitbrain.bench.campaign.job import Job, carry_out
-from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.directories.directory import read_recorded
@@ -290,7 +290,7 @@ def test_an_error_of_our_own_costs_its_seed_only(
             raise KeyError("never")
         return carry_out(job, *more)
 
-    monkeypatch.setattr("splitbrain.bench.campaign.in_process.carry_out", wrong)
+    monkeypatch.setattr("splitbrain.bench.campaign.running.in_process.carry_out", wrong)
     assert splitbrain("run", "ping_pong", "--seed", 1, "--seeds", 3) == 255
     out = capsys.readouterr().out
     assert "KeyError: 'never' (test_command_line.py:" in out

@@ -250,7 +250,7 @@ def test_an_interrupted_series_counts_what_it_found() -> None:
 def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("splitbrain.bench.cli.search.Search._workers_pay_off", lambda _: True)
+    monkeypatch.setattr("splitbrain.bench.campaign.search.Search._workers_pay_off", lambda _: True)
     press(f"campaign.pool.{place}", monkeypatch)
     assert main.run([*FAILING, "--seeds", "100"]) == 1
     assert re.findall(r"^[A-Z]+ +seed (\d+)", capsys.readouterr().out, re.MULTILINE) == ["1279", "1280"]

@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 from samples.handmade import MS, Step, build, record
 
-from splitbrain.bench.campaign.row import Row
-from splitbrain.bench.campaign.tally import Symptom, Tally
+from splitbrain.bench.campaign.counting.tally import Symptom, Tally
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.judging.lost_writes import of_single_server, without_later_reads
 from splitbrain.bench.judging.stages import Verdicts
 from splitbrain.checkers.checker import Budget

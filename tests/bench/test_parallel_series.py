@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.campaign.job import carry_out
-from splitbrain.bench.cli import main, search
+from splitbrain.bench.campaign import search
+from splitbrain.bench.campaign.running.job import carry_out
+from splitbrain.bench.cli import main
 from splitbrain.bench.worlds.processes.throttling import tree
 
 OWN_SYSTEM = """
@@ -26,7 +27,8 @@ system = replace(PING_PONG, name="own")
 
 WITH_WORKERS = """
 import sys
-from splitbrain.bench.cli import main, search
+from splitbrain.bench.cli import main
+from splitbrain.bench.campaign import search
 
 search.LOADING = 0
 sys.exit(main.run(sys.argv[1:]))

@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from splitbrain.bench.campaign.versions import Tally, comparisons, fisher
+from splitbrain.bench.campaign.counting.versions import Tally, comparisons, fisher
 from splitbrain.bench.worlds.databases.programs import chosen_programs
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import Program

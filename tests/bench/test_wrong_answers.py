@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from seed_search import first, seeds
 
 from splitbrain import Test, run
-from splitbrain.bench.campaign.former_causes import former_causes
+from splitbrain.bench.campaign.counting.former_causes import former_causes
 from splitbrain.bench.shrinking import carrying_on
 from splitbrain.bench.shrinking.carrying_on import carry_on
 from splitbrain.errors import UsageError

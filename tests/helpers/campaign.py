@@ -17,10 +17,10 @@ from dataclasses import dataclass
 from seed_search import first, seeds_and_workloads
 from stored_plans import ENTRIES, stored
 
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.loop import Executor, until, work_off
-from splitbrain.bench.campaign.pool import Pool
-from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.loop import Executor, until, work_off
+from splitbrain.bench.campaign.running.pool import Pool
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run

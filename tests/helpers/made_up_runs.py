@@ -8,7 +8,7 @@ from importlib import import_module
 from typing import NamedTuple
 
 from splitbrain import Fault, History, Test, Trigger
-from splitbrain.bench.campaign.in_process import Here
+from splitbrain.bench.campaign.running.in_process import Here
 from splitbrain.bench.judging.played import Played, Summary
 from splitbrain.bench.worlds.world import Trace, WorldRecord
 from splitbrain.histories.event import Completion, Invocation

@@ -8,7 +8,7 @@ from threading import Thread
 import msgspec
 
 from splitbrain import Test, run
-from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.serving.server import RunServer
 
 ROW = Row(number=0, system="raft", workload="kv", faults="swarm", seed=7, grade="invalid", cause="two leaders")

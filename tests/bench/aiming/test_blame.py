@@ -4,7 +4,7 @@ import pytest
 from made_up_runs import SITES, STORE, MadeUpRuns
 
 from splitbrain import Aim, Outline, Plan, Test
-from splitbrain.bench.campaign.job import Job, carry_out
+from splitbrain.bench.campaign.running.job import Job, carry_out
 
 
 def row_of(monkeypatch, server, large=False):

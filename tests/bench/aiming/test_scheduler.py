@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from splitbrain import RunDirectoryError, Test
 from splitbrain.bench.aiming.aims import first_aim
-from splitbrain.bench.campaign.causes import causes_of
-from splitbrain.bench.campaign.job import Job, without_result
-from splitbrain.bench.campaign.loop import work_off
-from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.search_jobs import SearchJobs
-from splitbrain.bench.campaign.tally import Tally
-from splitbrain.bench.campaign.words import totals
+from splitbrain.bench.campaign.counting.causes import causes_of
+from splitbrain.bench.campaign.counting.tally import Tally
+from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.running.loop import work_off
+from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.search_jobs import SearchJobs
+from splitbrain.bench.campaign.showing.words import totals
 from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.reports.sites import RunSites
 

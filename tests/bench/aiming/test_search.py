@@ -12,11 +12,11 @@ from traced import needs_tracer
 from splitbrain import Fault, Test, Trigger, load, run
 from splitbrain.bench.aiming.aims import aimed, first_aim
 from splitbrain.bench.aiming.site_table import SiteTable
-from splitbrain.bench.campaign.in_process import Here
-from splitbrain.bench.campaign.job import Job, carry_out
-from splitbrain.bench.campaign.loop import work_off
-from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.search_jobs import SearchJobs
+from splitbrain.bench.campaign.running.in_process import Here
+from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.bench.campaign.running.loop import work_off
+from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.driving.preparation import prepare
 from splitbrain.bench.inquiry import snapshot

@@ -8,7 +8,7 @@ from traced import needs_tracer
 
 from splitbrain import Outline, Plan, Scene, Test, UsageError, run
 from splitbrain.bench.aiming.walks import walking
-from splitbrain.bench.campaign.job import Job, carry_out
+from splitbrain.bench.campaign.running.job import Job, carry_out
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.recorded import chosen

@@ -11,8 +11,8 @@ from splitbrain import Test, UsageError
 from splitbrain.bench.applications import compose_file
 from splitbrain.bench.applications.declare import hashes_of, system_of
 from splitbrain.bench.applications.service import Volume
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.search_jobs import SearchJobs
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
 
 EVERYTHING = {

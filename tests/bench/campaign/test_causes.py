@@ -9,18 +9,18 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.causes import Part, belongs_to, causes_of
-from splitbrain.bench.campaign.examples import Keeping
-from splitbrain.bench.campaign.explanation import Explanation
-from splitbrain.bench.campaign.job import Job, without_result
-from splitbrain.bench.campaign.memory import Memory
-from splitbrain.bench.campaign.night import Night
-from splitbrain.bench.campaign.page import overview
-from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.row import Row
-from splitbrain.bench.campaign.store import About
-from splitbrain.bench.campaign.tally import Tally
-from splitbrain.bench.campaign.triage import triage_of
+from splitbrain.bench.campaign.counting.causes import Part, belongs_to, causes_of
+from splitbrain.bench.campaign.counting.examples import Keeping
+from splitbrain.bench.campaign.counting.explanation import Explanation
+from splitbrain.bench.campaign.counting.tally import Tally
+from splitbrain.bench.campaign.remembering.memory import Memory
+from splitbrain.bench.campaign.remembering.night import Night
+from splitbrain.bench.campaign.remembering.triage import triage_of
+from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.running.store import About
+from splitbrain.bench.campaign.showing.page import overview
 from splitbrain.bench.cli import main
 from splitbrain.bench.directories.directory import Results
 from splitbrain.nemesis.fault import Effect

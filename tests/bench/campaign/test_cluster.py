@@ -18,9 +18,9 @@ from killable import CYCLES, DIRECTORY, begin, require_complete, wait_for_a_mome
 from traced import needs_tracer
 
 from splitbrain import Test
-from splitbrain.bench.campaign import dask_pool
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.pool import Limits
+from splitbrain.bench.campaign.running import dask_pool
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.pool import Limits
 from splitbrain.bench.cli import main
 
 distributed = pytest.importorskip("distributed")
@@ -147,7 +147,7 @@ def test_files_come_back_whole_also_by_the_tarfile_of_python_3_11_2(
 
 
 def test_an_address_where_nobody_is(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.campaign.dask_pool.PATIENCE", 0.1)
+    monkeypatch.setattr("splitbrain.bench.campaign.running.dask_pool.PATIENCE", 0.1)
     assert main.run(["campaign", "ping_pong", "--cluster", "tcp://127.0.0.1:1"]) == 254
     assert "tcp://127.0.0.1:1: no Dask scheduler answers there" in capsys.readouterr().err
     assert main.run(["campaign", "ping_pong", "--cluster", "127.0.0.1"]) == 254

@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
-from splitbrain.bench.campaign.job import Job, without_result
-from splitbrain.bench.campaign.loop import until, work_off
-from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.running.loop import until, work_off
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.definition.test import Test
 
 JOBS = [Job(number=number, test=Test(system="ping_pong", seed=number)) for number in range(10)]

@@ -14,10 +14,10 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.job import Job, without_result
-from splitbrain.bench.campaign.memory import Example, Remembered, Repeats, Sample
-from splitbrain.bench.campaign.passes import chance_of_none, is_gone, missing_passes
-from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.remembering.memory import Example, Remembered, Repeats, Sample
+from splitbrain.bench.campaign.remembering.passes import chance_of_none, is_gone, missing_passes
+from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.cli import main
 from splitbrain.reports.sites import RunSites
 
@@ -270,7 +270,7 @@ def test_damaged_files_do_not_stop_the_next_campaign(night: Nights) -> None:
 
 
 def test_old_campaigns_are_removed_but_not_open_examples(night: Nights, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.campaign.nights.NIGHTS", 2)
+    monkeypatch.setattr("splitbrain.bench.campaign.remembering.nights.NIGHTS", 2)
     night(".", 1, "raft --name n-2")
     night(only(1), 30)
     (example,) = Path("runs/n").glob("*/test.json")

@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from splitbrain.bench.campaign.store import read_repeats, read_rows
+from splitbrain.bench.campaign.running.store import read_repeats, read_rows
 from splitbrain.bench.cli import main
 from splitbrain.bench.serving.index import RunIndex
 from splitbrain.reports.templating import render_template

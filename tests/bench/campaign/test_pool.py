@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 from stored_plans import stored
 
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.loop import work_off
-from splitbrain.bench.campaign.pool import Limits, Pool
-from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.loop import work_off
+from splitbrain.bench.campaign.running.pool import Limits, Pool
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.worlds.processes.launch import search_path
 from splitbrain.bench.worlds.processes.throttling import tree
@@ -67,7 +67,7 @@ def test_a_test_whose_process_is_killed_runs_again() -> None:
 @pytest.mark.slow
 def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pytest.MonkeyPatch) -> None:
     """Their processes are still starting then."""
-    monkeypatch.setattr("splitbrain.bench.campaign.pool.MODULE", "late_worker")
+    monkeypatch.setattr("splitbrain.bench.campaign.running.pool.MODULE", "late_worker")
     rows: list[Row] = []
     with Pool(2) as pool:
         for job in jobs("raft", 2):
@@ -89,7 +89,7 @@ def test_tests_in_real_time_run_alone() -> None:
 FORKING = """
 import contextlib, os, sys
 from splitbrain import Test
-from splitbrain.bench.campaign import job, loop, pool
+from splitbrain.bench.campaign.running import job, loop, pool
 
 pool.MODULE = "no_such_module"  # a copy of this process needs none
 tests = [Test(system="deadly_systems:ends", seed=seed, faults="none", operations=5) for seed in range(6)]

@@ -5,9 +5,9 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from splitbrain.bench.campaign.row import Row
-from splitbrain.bench.campaign.tally import Symptom, Tally
-from splitbrain.bench.campaign.words import totals
+from splitbrain.bench.campaign.counting.tally import Symptom, Tally
+from splitbrain.bench.campaign.running.row import Row
+from splitbrain.bench.campaign.showing.words import totals
 
 
 def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 10, system: str = "raft") -> Row:

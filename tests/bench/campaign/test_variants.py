@@ -3,15 +3,15 @@
 from pathlib import Path
 
 from splitbrain import Test
-from splitbrain.bench.campaign.job import Job, without_result
-from splitbrain.bench.campaign.junit import junit
-from splitbrain.bench.campaign.memory import Memory
-from splitbrain.bench.campaign.night import Night
-from splitbrain.bench.campaign.page import overview
-from splitbrain.bench.campaign.plan import Plan
-from splitbrain.bench.campaign.store import About
-from splitbrain.bench.campaign.triage import triage_of
-from splitbrain.bench.campaign.words import digest, table
+from splitbrain.bench.campaign.remembering.memory import Memory
+from splitbrain.bench.campaign.remembering.night import Night
+from splitbrain.bench.campaign.remembering.triage import triage_of
+from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.store import About
+from splitbrain.bench.campaign.showing.junit import junit
+from splitbrain.bench.campaign.showing.page import overview
+from splitbrain.bench.campaign.showing.words import digest, table
 
 
 def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:

@@ -13,8 +13,8 @@ import pytest
 from traced import needs_tracer
 
 from splitbrain import Check, ContractError, Database, Fault, Group, Request, RunResult, Test, UsageError, external, run
-from splitbrain.bench.campaign.job import Job, without_result
-from splitbrain.bench.campaign.search_jobs import SearchJobs
+from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.cli.recorded_runs import recorded_here
 from splitbrain.reports.failure import cause
 from splitbrain.reports.sites import RunSites

@@ -9,8 +9,8 @@ from msgspec.structs import replace as changed
 from traced import needs_tracer
 
 from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run
-from splitbrain.bench.campaign.job import Job
-from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.campaign.running.plan import Plan
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.cli.simulator_hint import simulator_hint
 from splitbrain.bench.inquiry import rerun

@@ -1,0 +1,1 @@
+"""Counts rows, and groups their failures by cause."""

@@ -1,0 +1,50 @@
+"""The results of a campaign as a pandas data frame."""
+
+from os import PathLike
+from pathlib import Path
+from typing import Final
+
+import pandas as pd
+from msgspec.structs import asdict
+
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.reports.tested import Tested
+
+from ...definition import catalogue
+from ...definition.test import Test
+from ..running.row import Row
+from ..running.store import read_about, read_rows
+
+RENAMED: Final = {"operations": "max_operations"}
+"""Fields of a test whose names have another meaning in a result."""
+TESTED: Final = {f"tested.{name}": name for name in Tested.__struct_fields__}
+
+
+def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
+    """A row for each finished test of the campaign in this directory, in the order of the plan.
+
+    The columns are the fields of `results.jsonl`, `passed`, and the other fields of `Test`, whose `operations` is
+    `max_operations` here. Each option of a system has a column, such as `options.reads`, and so has each count of
+    `tested`, such as `tested.failovers`. The campaign may still run.
+    Raises RunDirectoryError if the directory cannot be read.
+    """
+    if not isinstance(directory, str | PathLike):
+        raise mistaken("campaign_results() takes the directory of a campaign, such as 'runs/nightly'", directory)
+    tests = [_columns_of(job.test) for job in read_about(Path(directory)).plan.tests]
+    rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
+    names = dict.fromkeys((*Row.__struct_fields__, "passed", *TESTED, *(name for test in tests for name in test)))
+    del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"]
+    records = [tests[row.number % len(tests)] | asdict(row) | _outcome(row) for row in rows]
+    return pd.DataFrame(records, columns=list(names))
+
+
+def _outcome(row: Row) -> dict[str, object]:
+    return {"passed": row.passed} | {column: getattr(row.tested, name, None) for column, name in TESTED.items()}
+
+
+def _columns_of(test: Test) -> dict[str, object]:
+    """Options that the test leaves out have their defaults, unless a user's code would have to be loaded for that."""
+    fields = {RENAMED.get(name, name): value for name, value in asdict(test).items() if name != "options"}
+    known = catalogue.system(test.system).options if catalogue.bundled(test.system) else {}
+    options = {name: values[0] for name, values in known.items()} | dict(test.options)
+    return fields | {f"options.{name}": value for name, value in options.items()}

@@ -1,0 +1,342 @@
+"""Counts the grades of tests, and groups their failures by symptom."""
+
+import re
+from bisect import insort
+from collections import Counter
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from functools import cached_property
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from splitbrain.reports.assertions import Share, Shares
+from splitbrain.reports.branches import Branches
+from splitbrain.reports.cause import alike, name_of, title
+from splitbrain.reports.effort import Efforts
+from splitbrain.reports.failure import EXCUSED
+from splitbrain.reports.sites import RunSites, SiteCoverage
+from splitbrain.reports.tested import Tested
+from splitbrain.reports.words import counted, variant
+
+from ...exits import INVALID
+from ..running.row import INCONCLUSIVE, Arcs, Row
+from .former_causes import former_causes
+
+GRADES: Final = ("valid", "invalid", "unknown", "inert", "vacuous", "crashed")
+"""The columns that every table has. Others come with the first test that needs them."""
+
+
+class Kind(NamedTuple):
+    """What the tests of one line of the table have in common."""
+
+    system: str
+    workload: str
+    faults: str
+    options: str = ""
+
+
+class Symptom(NamedTuple):
+    """How the runs of a group failed. A system with a planted bug is other code.
+
+    `cause`, `place`, `formerly` and `key` are those of their rows.
+    """
+
+    system: str
+    bug: str | None
+    cause: str
+    place: str = ""
+    formerly: str = ""
+    key: str = ""
+
+    @classmethod
+    def of(cls, row: Row) -> "Symptom":
+        return cls(row.system, row.bug, row.cause, row.place, row.formerly, row.key)
+
+    @property
+    def keys(self) -> tuple["Symptom", ...]:
+        """Symptoms of two campaigns count as one cause if they share a key.
+
+        Where a failure has a place, nothing else matters. The wordings are for campaigns of earlier releases,
+        which stored no key.
+        """
+        if self.place:
+            return (self._worded(""),)
+        without_operation = re.sub(r"^([^…]+), of \S+$", r"\1", self.cause)
+        return *self.wordings, self._worded(self.key or without_operation)
+
+    @property
+    def wordings(self) -> tuple["Symptom", ...]:
+        """The symptom as this version and as earlier versions have stored it."""
+        causes = (self.cause, self.formerly or self.cause)
+        return tuple(self._worded(each) for cause in causes for each in (cause, *former_causes(cause), title(cause)))
+
+    def _worded(self, cause: str) -> "Symptom":
+        return self._replace(cause=cause, formerly="", key="")
+
+
+@dataclass
+class Runs:
+    """The runs of one test of the plan, which differ only in their seeds."""
+
+    count: int = 0
+    seconds: float = 0.0
+
+    def add(self, row: Row) -> None:
+        self.count += 1
+        self.seconds += row.seconds
+
+
+@dataclass
+class Group:
+    """The runs with one symptom, with the `examples` that are the easiest to understand, best first.
+
+    `count` is the number of tests with it, and `repeats` the number of repeats.
+    """
+
+    symptom: Symptom
+    system_name: str
+    count: int = 0
+    repeats: int = 0
+    examples: list[Row] = field(default_factory=list)
+    new: bool = False
+    is_old: bool = False
+    """In the first campaign of a name, a symptom is neither new nor old."""
+    known: bool = False
+    kinds: Counter[Kind] = field(default_factory=Counter)
+    """How many runs of each kind of test failed in this way."""
+    tests: Counter[int] = field(default_factory=Counter)
+    """The same for each test of the plan, by its place there."""
+    families: frozenset[str] = frozenset()
+    """The families of faults that had an effect in every one of these runs."""
+
+    @property
+    def name(self) -> str:
+        """The invariant or the anomaly. Several groups may have the same name."""
+        return self.examples[0].name
+
+    @property
+    def failed(self) -> bool:
+        """Whether the system was wrong, rather than that nobody knows."""
+        return self.examples[0].exit_code == INVALID
+
+    @property
+    def is_inconclusive(self) -> bool:
+        return self.examples[0].grade in INCONCLUSIVE and not self.examples[0].is_doubted
+
+    @property
+    def rank(self) -> tuple[bool, bool, bool, int, str, str]:
+        """The key for sorting groups: known ones last, then new before old, failures before others, frequent first."""
+        return self.known, not self.new, not self.failed, -self.count, self.symptom.system, self.symptom.cause
+
+
+class Tally:
+    """All tests of a campaign that are over. Its size depends on the number of kinds and symptoms, not of tests.
+
+    `keep` is how many examples of each group are wanted, `before` has the keys of the symptoms of earlier campaigns
+    (None: there was none, so that nothing counts as new), `known` has names, or patterns with `*`, of those that need
+    no attention. `variants` are those of the plan, if there is one. `names` are the declared names of systems.
+    """
+
+    def __init__(
+        self,
+        keep: int = 1,
+        before: Container[Symptom] | None = None,
+        known: Iterable[str] = (),
+        variants: Sequence[str] = (),
+        names: Mapping[str, str] | None = None,
+    ) -> None:
+        self.kinds: dict[Kind, Counter[str]] = {}
+        self.groups: dict[Symptom, Group] = {}
+        self.runs: dict[int, Runs] = {}
+        """For each test of the plan, by its place there."""
+        self.codes: Counter[int] = Counter()
+        self.count = 0
+        self.repeats: Counter[str] = Counter()
+        """The number of repeats that have `passed`, `failed`, and `had no verdict`."""
+        self.ended = 0.0
+        self.by_system: dict[str, Tested] = {}
+        """The sum of what the runs of each system have tested."""
+        self.warned: dict[str, tuple[int, Row]] = {}
+        """For each system, how many runs passed with a warning, and the first of them in the plan."""
+        self.excuses: dict[tuple[str, str], tuple[int, str]] = {}
+        """For each system and each kind of excused failure, the first seed with it and its warning."""
+        self.sites: dict[str, SiteCoverage] = {}
+        """For each simulated server, the sites of its runs."""
+        self.efforts: dict[str, Efforts] = {}
+        """For each system that a search has planned runs for, their sum."""
+        self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
+        self._shares: dict[str, Shares] = {}
+        self._keep = max(1, keep)
+        self._before = before
+        self._known = tuple(known)
+        self._variants = variants
+        self._names = names or {}
+
+    def add(self, row: Row) -> Group | None:
+        """Count a test. Its group, if it is the first in it."""
+        self.count += 1
+        self.ended = max(self.ended, row.at)
+        place, kind = self._kind_of(row)
+        self.runs.setdefault(place, Runs()).add(row)
+        self.kinds.setdefault(kind, Counter())[row.grade] += 1
+        if row.tested is not None:
+            self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
+            self._shares.setdefault(row.system, Shares()).add(row.assertions)
+        if row.sites is not None:
+            self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
+        if row.effort:
+            self.efforts.setdefault(row.system, Efforts()).add(row.effort)
+        if row.arcs is not None:
+            files = self._arcs.setdefault(row.system, {})
+            for file, arcs in row.arcs.items():
+                files.setdefault(file, set()).update(arcs)
+        excuses = [text for text in row.run_warnings if text.startswith(EXCUSED)]
+        for text in excuses:
+            self.excuses.setdefault((row.system, alike(text)), (row.seed, text))
+        if row.passed and len(row.run_warnings) > len(excuses):
+            runs, example = self.warned.get(row.system, (0, row))
+            self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
+        return None if row.passed else self._add_symptom(row, is_test=True)
+
+    def add_repeat(self, row: Row) -> Group | None:
+        """Count a repeat of an example. Only a failure has a group, because no verdict on a repeat is required."""
+        self.ended = max(self.ended, row.at)
+        has_failed = row.exit_code == INVALID
+        self.repeats["failed" if has_failed else "passed" if row.passed else "had no verdict"] += 1
+        return self._add_symptom(row, is_test=False) if has_failed else None
+
+    def name_of(self, system: str) -> str:
+        return shown_name(system, self._names)
+
+    def new_arcs(self, row: Row) -> Arcs | None:
+        """The arcs of a test that no counted test of its system has taken."""
+        known = self._arcs.get(row.system, {})
+        new = {file: sorted(set(arcs) - known.get(file, set())) for file, arcs in (row.arcs or {}).items()}
+        return row.arcs and {file: arcs for file, arcs in new.items() if arcs}
+
+    def new_sites(self, row: Row) -> RunSites | None:
+        """The sites of a test, without the sites and operations that a counted test of its system has seen."""
+        known = self.sites.get(row.system)
+        if row.sites is None or known is None:
+            return row.sites
+        seen = tuple(each for each in row.sites.seen if each not in known.seen)
+        operations = tuple(each for each in row.sites.operations if each not in known.operations)
+        return replace(row.sites, seen=seen, operations=operations)
+
+    @cached_property
+    def coverage(self) -> dict[str, Branches]:
+        """The coverage of each system for which it was measured. To be read when all tests are counted."""
+        if not self._arcs:
+            return {}
+        from .unreached import branches  # coverage.py is slow to load
+
+        return {system: branches(arcs) for system, arcs in sorted(self._arcs.items())}
+
+    @property
+    def assertions(self) -> dict[str, tuple[Share, ...]]:
+        """For each system with assertions that runs should meet, how many runs met each."""
+        return {system: listed for system, shares in sorted(self._shares.items()) if (listed := shares.listed())}
+
+    @property
+    def failures(self) -> int:
+        """How many tests showed for certain that a system is wrong, in a way that is not known."""
+        return self.codes[INVALID]
+
+    @property
+    def outcome(self) -> str:
+        """The runs in a few words, such as `680 passed, 2 failed, 4 known, 1 repeat failed`."""
+        counts = Counter({"passed": self.grades["valid"], "failed": 0})
+        for group in self.groups.values():
+            other = "inconclusive" if group.is_inconclusive else group.examples[0].grade
+            counts["known" if group.known else "failed" if group.failed else other] += group.count
+        tests = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no test finished"
+        return ", ".join(
+            (tests, *(f"{counted(count, 'repeat')} {word}" for word, count in sorted(self.repeats.items())))
+        )
+
+    @property
+    def longest_test(self) -> float:
+        """The mean seconds of a run, for the test of the plan whose runs take longest."""
+        return max((runs.seconds / runs.count for runs in self.runs.values()), default=0.0)
+
+    @property
+    def grades(self) -> Counter[str]:
+        """How often each grade was given."""
+        return sum(self.kinds.values(), Counter())
+
+    @property
+    def tested(self) -> Tested:
+        """The sum of what all runs have tested."""
+        return sum(self.by_system.values(), Tested())
+
+    @property
+    def headings(self) -> tuple[str, ...]:
+        """The fields of `Kind` that the table shows: the options only if a test has some."""
+        return Kind._fields if any(kind.options for kind in self.kinds) else Kind._fields[:-1]
+
+    def variants(self, system: str) -> dict[str, Counter[str]]:
+        """The grades of a system's tests, by their options."""
+        found: dict[str, Counter[str]] = {}
+        for kind, grades in sorted(self.kinds.items()):
+            if kind.system == system:
+                found.setdefault(kind.options, Counter()).update(grades)
+        return found
+
+    @property
+    def columns(self) -> tuple[str, ...]:
+        """The grades that the table shows."""
+        return *GRADES, *sorted(self.grades.keys() - set(GRADES))
+
+    def sorted(self) -> Iterator[Group]:
+        """The groups, in the order in which people want to see them."""
+        return iter(sorted(self.groups.values(), key=lambda group: group.rank))
+
+    def _kind_of(self, row: Row) -> tuple[int, Kind]:
+        """The place of a row's test in the plan, and its kind."""
+        place = row.number % (len(self._variants) or 1)
+        options = self._variants[place] if self._variants else variant(row.bug, row.options)
+        return place, Kind(row.system, row.workload, row.faults, options)
+
+    def _add_symptom(self, row: Row, *, is_test: bool) -> Group | None:
+        symptom, (place, kind) = Symptom.of(row), self._kind_of(row)
+        families = frozenset(row.tested.episodes if row.tested else ())
+        first = symptom not in self.groups
+        if first:
+            is_old = self._before is not None and any(each in self._before for each in symptom.keys)
+            new = self._before is not None and not is_old
+            known = is_known(symptom, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
+            self.groups[symptom] = Group(
+                symptom, self.name_of(row.system), new=new, is_old=is_old, known=known, families=families
+            )
+        group = self.groups[symptom]
+        group.count += is_test
+        group.repeats += not is_test
+        group.kinds[kind] += is_test
+        group.tests[place] += is_test
+        group.families &= families
+        if not row.command or all(_run_of(row) != _run_of(each) for each in group.examples):
+            insort(group.examples, row, key=lambda each: each.cost)
+        del group.examples[self._keep :]
+        self.codes[0 if group.known else row.exit_code] += 1
+        return group if first else None
+
+
+def shown_name(system: str, names: Mapping[str, str]) -> str:
+    """The declared name of a system. Systems that declare the same name are shown by their modules."""
+    name = names.get(system, system)
+    return name if [*names.values()].count(name) == 1 else system
+
+
+def is_known(symptom: Symptom, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
+    """Whether a pattern matches the name or a wording of the symptom, with or without one of its system's names."""
+    former_name = name_of(symptom.formerly, symptom.formerly.split(":")[:1]) if symptom.formerly else name
+    causes = (name, former_name, *(each.cause for each in symptom.wordings))
+    names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
+    return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)
+
+
+def _run_of(row: Row) -> tuple[object, ...]:
+    """Equal for a repeat and a test that are the same simulated run."""
+    return row.command, row.plan, row.directory

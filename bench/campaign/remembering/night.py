@@ -1,0 +1,61 @@
+"""One campaign among those of its name: counts its tests and repeats, beside the causes that it was handed."""
+
+from collections import defaultdict
+from pathlib import Path
+
+from ..counting.tally import Group, Symptom, Tally
+from ..running.row import Repeat, Row
+from ..running.store import About, read_repeats, read_rows
+from .memory import Memory
+from .passes import Outcome
+from .watch import watches
+
+
+class Night:
+    """The campaign in a directory, which comes after those in the memory `before`. It keeps `keep` examples."""
+
+    def __init__(self, directory: Path, about: About, before: Memory, keep: int = 1) -> None:
+        self.directory, self.about, self.plan, self.before = directory, about, about.plan, before
+        self.watches = [watch for cause in before.causes for watch in watches(cause, about)]
+        self.repeats: list[Repeat] = []
+        self.started = 0.0
+        self.tally = Tally(keep, self if before.nights else None, about.known, self.plan.variants, about.names)
+
+    def __contains__(self, symptom: object) -> bool:
+        """Whether it is the symptom of a cause that earlier campaigns have seen, and that is not gone."""
+        return any(symptom in watch.symptoms and watch.cause.status != "gone" for watch in self.watches)
+
+    def add(self, row: Row) -> Group | None:
+        """Count a test or a repeat. Returns its group, if it is the first in it."""
+        self.started = self.started or row.started
+        if not isinstance(row, Repeat):
+            return self.tally.add(row)
+        self.repeats.append(row)
+        if row.repeats == "measure":
+            return None
+        for watch in self.watches:
+            watch.add(row)
+        return self.tally.add_repeat(row)
+
+    def read(self) -> "Night":
+        """Count all that is stored in its directory. Raises RunDirectoryError if that cannot be read."""
+        for rows in (read_repeats(self.directory), read_rows(self.directory)):
+            for row in rows:
+                self.add(row)
+        return self
+
+    def outcomes(self) -> defaultdict[int, list[Outcome]]:
+        """The stored runs of each test, by its place in the plan."""
+        found: defaultdict[int, list[Outcome]] = defaultdict(list)
+        in_real_time = [job.alone for job in self.plan.tests]
+        for row in read_rows(self.directory):
+            place = row.number % len(self.plan.tests)
+            symptom = None if row.passed else Symptom.of(row)
+            found[place].append(Outcome(None if in_real_time[place] else row.seed, row.operations, symptom))
+        return found
+
+    @property
+    def next_seed(self) -> int:
+        """The seed after those that it has tested."""
+        counts = {place: runs.count for place, runs in self.tally.runs.items()}
+        return max(job.test.seed + counts.get(place, 0) for place, job in enumerate(self.plan.tests))

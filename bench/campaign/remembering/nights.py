@@ -1,0 +1,58 @@
+"""The campaigns of one name: finds what they remember, and removes the old ones."""
+
+import shutil
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from splitbrain.errors import SplitbrainError
+
+from ...directories.names import CAMPAIGN, TEST
+from ..running.store import PAGE, REPEATS, ROWS, campaigns, read_about, read_labels
+from .memory import CAUSES, NIGHTS, Memory, NewerFormatError, read_memory
+from .night import Night
+from .triage import triage_of
+
+
+def recall(directories: Sequence[Path], note: Callable[[str], None]) -> Memory:
+    """The memory after these campaigns, of which the newest is the last. Raises NewerFormatError.
+
+    A campaign that was killed, or that an earlier release has run, has no memory of its own. Its results are counted
+    again. Files that cannot be read are left out with a `note`.
+    """
+    memory, later = Memory(), list[Path]()
+    for directory in reversed(directories[-NIGHTS:]):
+        try:
+            if stored := read_memory(directory):
+                memory = stored
+                break
+        except NewerFormatError:
+            raise
+        except SplitbrainError as error:
+            note(f"{error}; the results of that campaign are counted again")
+        later.insert(0, directory)
+    for directory in later:
+        try:
+            memory = triage_of(Night(directory, read_about(directory), memory).read()).memory
+        except SplitbrainError as error:
+            note(f"the causes of the campaign {directory.name} are not remembered: {error}")
+    return memory
+
+
+def prune(runs: Path, memory: Memory) -> None:
+    """Remove the campaigns before the newest `NIGHTS`, except for the examples of causes that are not gone.
+
+    Campaigns of releases that did not prune have no name in their files, and stay. So do files that others have added.
+    """
+    wanted = {runs / each.directory for cause in memory.causes if cause.is_open for each in cause.examples}
+    for directory in campaigns(runs, memory.name)[:-NIGHTS]:
+        if read_labels(directory).name != memory.name:
+            continue
+        kept = {path.parent for path in directory.glob(f"*/{TEST}")}
+        for run in kept - wanted:
+            shutil.rmtree(run, ignore_errors=True)
+        with suppress(OSError):
+            if kept.isdisjoint(wanted):
+                for name in (ROWS, REPEATS, PAGE, CAUSES, CAMPAIGN):
+                    (directory / name).unlink(missing_ok=True)
+                directory.rmdir()

@@ -1,0 +1,275 @@
+"""One test as a job for a worker process, and the function that runs the job."""
+
+import time
+from collections.abc import Callable
+from dataclasses import replace as changed
+from math import inf
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import ContractError
+from splitbrain.reports.cause import alike
+from splitbrain.reports.effort import Effort
+from splitbrain.reports.failure import cause, cause_formerly, first_sign
+from splitbrain.reports.sites import RunSites
+from splitbrain.support.processor_time import processor_time
+from splitbrain.support.tracebacks import line_of
+
+from ...aftermath import Aftermath
+from ...aiming.aimed_run import AimedRun
+from ...aiming.run_sites import sites_of
+from ...aiming.scheduler import work_of
+from ...aiming.search_run import SearchRun
+from ...aiming.walk_run import WalkRun
+from ...definition.catalogue import reading_once
+from ...definition.test import Test
+from ...driving.replay_command import command, replay_command
+from ...run import Progress, Recording, RunResult, run
+from ...second_failures import SecondFailures
+from ...worlds.choice import kind_of_test
+from .row import ERROR, NOT_STARTED, Arcs, Repeat, Row
+
+OUT_OF_TIME: Final = "the time of the campaign ran out"
+
+
+class Job(msgspec.Struct, frozen=True, kw_only=True):
+    """A test to be run, the `number`-th of its plan.
+
+    It is kept in `directory`, if one is given; a simulated run only if it does not pass, unless `keep_valid`. The
+    others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
+    With `coverage`, its row has the arcs that the system's code took. A kept run that fails is shrunk for at most
+    `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`. With `blames`, an
+    aimed run or a walk that fails is replaced by the simplest one that does so too, unless its key is among the
+    `unplaced`. `fixed` names the fields of the test that the user has given, and `effort` what a search has planned.
+    """
+
+    number: int = 0
+    test: Test
+    directory: str | None = None
+    keep_valid: bool = False
+    keep_data: bool = False
+    pcap: bool = False
+    coverage: bool = False
+    budget: tuple[float | None, int | None, int | None] = (None, None, None)
+    shrink_seconds: float = 0.0
+    wall_seconds: float | None = None
+    blames: bool = False
+    unplaced: tuple[str, ...] = ()
+    fixed: tuple[str, ...] = ()
+    effort: Effort | None = None
+
+    @property
+    def alone(self) -> bool:
+        """Whether nothing else may run on the machine meanwhile: in real time, load turns into timeouts."""
+        return not kind_of_test(self.test).repeatable
+
+
+@reading_once()
+def carry_out(
+    job: Job,
+    progress: Callable[[Progress], None] | None = None,
+    tell: Callable[[RunResult], None] | None = None,
+    early: Callable[[Row], None] = lambda _: None,
+) -> Row:
+    """Run the test in this process. A system that does not start is graded so, an interrupted run too.
+
+    `tell` is given the result, if there is one. `early` gets the row of a failure as soon as that is known, and again
+    when it changes. Until then, anything else raises as in `splitbrain.run`.
+    """
+    work = _Work(job, progress, early)
+    if not job.coverage:
+        return work.finish(tell)
+    from .tracing import traced  # coverage.py is slow to load
+
+    arcs: Arcs = {}
+    with traced(job.test, arcs):
+        row = work.finish(tell)
+    return replace(row, arcs=arcs)
+
+
+class _Work:
+    """A job while it runs."""
+
+    def __init__(self, job: Job, progress: Callable[[Progress], None] | None, early: Callable[[Row], None]) -> None:
+        self._job, self._progress, self._early = job, progress, early
+        self._started, self._begun, self._cpu = time.time(), time.monotonic(), processor_time()
+        self._result: RunResult | None = None
+        self._searched: SearchRun | None = None
+        self._seconds = SecondFailures()
+        self._repeats = 0
+
+    def finish(self, tell: Callable[[RunResult], None] | None) -> Row:
+        job, shrinking, others = self._job, "", list[RunResult]()
+        aftermath = Aftermath("the search for its place and its story", self._has_failed)
+        try:
+            with aftermath:
+                result = self._run_and_blame() if job.blames else self._run(job.test, job.directory, tell=self._know)
+                self._result = result
+                if job.shrink_seconds:
+                    shrinking = _shrink(job, result, time.monotonic() - self._begun, self._seconds)
+        except ContractError as error:
+            return self._timed(without_result(job, NOT_STARTED, str(error)))
+        assert self._result is not None
+        with aftermath:
+            others = self._seconds.beside(self._result)
+        result = changed(
+            self._result,
+            unwritten=(*self._result.unwritten, *aftermath.notes),
+            interrupted=self._result.interrupted or aftermath.interrupted,
+        )
+        if tell is not None:
+            tell(result)
+        row = replace(self._row(result), others=tuple(_second(job, each) for each in others) or msgspec.UNSET)
+        return replace(row, shrinking="; ".join(aftermath.notes) or shrinking) if job.shrink_seconds else row
+
+    def _run_and_blame(self) -> RunResult:
+        job = self._job
+        folder = None if job.directory is None else Path(job.directory).parent
+        kind = WalkRun if job.test.plan and job.test.plan.walk else AimedRun
+        self._searched = searched = kind(self._run_unkept, self._seconds, self._know, folder)
+        searched.effort = job.effort or searched.effort
+        searched.judge(job.test)
+        searched.find_place(job.unplaced)
+        searched.keep(self._run_again)
+        return searched.result
+
+    def _run_unkept(self, test: Test) -> RunResult:
+        return run(test, None, self._progress_of("to find the place"), Budget(*self._job.budget))
+
+    def _run_again(self, result: RunResult, wanted: Path) -> RunResult:
+        recording = Recording(result.test.plan, replay_command(wanted), warnings=result.record.warnings)
+        return self._run(result.test, str(wanted), recording)
+
+    def _run(
+        self,
+        test: Test,
+        directory: str | None,
+        recording: Recording | None = None,
+        tell: Callable[[RunResult], None] | None = None,
+    ) -> RunResult:
+        job = self._job
+        return run(
+            test,
+            directory,
+            self._progress_of("for the logs and the story"),
+            Budget(*job.budget),
+            job.pcap,
+            tell=tell,
+            keep_valid=job.keep_valid,
+            keep_data=job.keep_data,
+            recording=recording,
+        )
+
+    def _progress_of(self, purpose: str) -> Callable[[Progress], None] | None:
+        """A repeat of a failed run says that it is one."""
+        progress = self._progress
+        if progress is None or not self._has_failed():
+            return progress
+        self._repeats += 1
+        phase = f"repeat {self._repeats}, {purpose}"
+        return lambda now: progress(Progress(phase, now.now, now.operations, "Ctrl-C keeps the failure"))
+
+    def _know(self, result: RunResult) -> None:
+        had_failed, self._result = self._has_failed(), result
+        if had_failed or result.found_by:
+            self._early(self._row(result))
+
+    def _has_failed(self) -> bool:
+        return self._result is not None and bool(self._result.found_by)
+
+    def _row(self, result: RunResult) -> Row:
+        job, searched = self._job, self._searched
+        row = _row(job, result, searched.sites if searched else sites_of(result))
+        if job.effort:
+            row = replace(row, effort=searched.effort if searched else replace(job.effort, work=work_of(result)))
+        return self._timed(row)
+
+    def _timed(self, row: Row) -> Row:
+        return replace(
+            row,
+            started=round(self._started, 3),
+            seconds=round(time.monotonic() - self._begun, 4),
+            cpu=round(processor_time() - self._cpu, 4),
+        )
+
+
+def _second(job: Job, result: RunResult) -> Repeat:
+    """The row of a repeat that has failed in another way."""
+    row = replace(_row(job, result, None), directory="", effort=msgspec.UNSET)
+    return Repeat(**asdict(row), of=str(job.number), repeats="second", test=result.test)
+
+
+def _shrink(job: Job, result: RunResult, seconds_to_keep: float, seconds: SecondFailures) -> str:
+    """Shrink a run that has failed, and return why that ended early; "" if it did not.
+
+    The smallest run must be explained and kept too, which takes less time.
+    """
+    from ...shrinking.smallest import keep_smallest  # Most jobs do without it.
+
+    if not result.found_by or result.directory is None or result.unwritten:
+        return "the run could not be kept"
+    left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
+    if left <= 0:
+        return OUT_OF_TIME
+    smallest, finished = keep_smallest(
+        result, result.directory, job.shrink_seconds, lambda _: None, wall_seconds=left, see=seconds.see
+    )
+    if finished:
+        return "" if smallest else "no changed run failed in the same way"
+    return OUT_OF_TIME if left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short for it"
+
+
+def without_result(job: Job, grade: str, sentence: str) -> Row:
+    """What is said of a test that came to no result."""
+    test = job.test
+    return Row(
+        number=job.number,
+        system=test.system,
+        workload=test.workload,
+        faults=test.faults,
+        bug=test.bug,
+        options=test.options,
+        world=test.world,
+        servers=test.servers,
+        seed=test.seed,
+        grade=grade,
+        cause=f"{grade}: {alike(sentence)}",
+        sentence=sentence,
+        command=command(test),
+        plan=test.plan,
+        effort=job.effort or msgspec.UNSET,
+    )
+
+
+def broken(job: Job, error: Exception) -> Row:
+    """What is said of a test in which Splitbrain itself has failed."""
+    return without_result(job, ERROR, f"{type(error).__name__}: {error} ({line_of(error)})")
+
+
+def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
+    record = result.record
+    passed, sign = record.grade == "valid", first_sign(result)
+    return replace(
+        without_result(job, record.grade, record.sentence),
+        options=result.test.options,
+        servers=result.test.servers,
+        seed=result.test.seed,
+        key=sign.key if sign else "",
+        cause=cause(result),
+        formerly=cause_formerly(result),
+        found_by=result.found_by,
+        operations=len(result.history.operations),
+        faults_hit=sum(effect.count > 0 for effect in record.effects),
+        command="" if passed else record.command,
+        directory="" if result.directory is None else str(result.directory),
+        warnings=result.unwritten,
+        tested=record.tested,
+        assertions=record.assertions,
+        run_warnings=record.warnings,
+        sites=sites,
+        plan=None if passed else result.test.plan,
+    )

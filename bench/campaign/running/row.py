@@ -1,0 +1,146 @@
+"""The stored result of one test of a campaign, which is one line of `results.jsonl`."""
+
+from typing import Final, Literal, TypeAlias
+
+import msgspec
+from msgspec.structs import replace
+
+from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.assertions import Assertion
+from splitbrain.reports.cause import name_of
+from splitbrain.reports.effort import Effort
+from splitbrain.reports.failure import DOUBTED
+from splitbrain.reports.record import Grade
+from splitbrain.reports.sites import RunSites
+from splitbrain.reports.tested import Tested
+
+from ...definition.test import Test
+from ...exits import BAD_INPUT, OWN_ERROR, of_grade
+
+VERSION: Final = 1
+"""Of the format. A later one may add fields, and never changes what these mean."""
+
+NOT_STARTED: Final = "not started"
+DIED: Final = "died"
+TIMED_OUT: Final = "timed out"
+OUT_OF_MEMORY: Final = "out of memory"
+ERROR: Final = "error"
+INTERRUPTED: Final = "interrupted"
+"""What may become of a test beside the grades of a run: the system does not start; the process in which it ran ended;
+it took longer, or more memory, than a test may; an error of Splitbrain's own; Ctrl-C came before there
+was a run to grade."""
+INCONCLUSIVE: Final = ("unknown", "vacuous", "inert")
+"""The grades of runs that have ended as planned, but prove nothing."""
+
+Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
+"""For each file, the pairs of lines of which the second one ran right after the first, as coverage.py has them."""
+
+Repeated: TypeAlias = Literal["example", "plan", "test", "measure", "second"]
+"""A repeat runs an example itself, its plan with another seed, or today's test in its place. Or it measures a plan.
+
+A `second` is a repeat of a failed run that has failed in another way.
+"""
+
+
+class Row(msgspec.Struct, frozen=True, kw_only=True):
+    """One test, and what came of it.
+
+    `number` is its place in the plan. `grade` is that of the run, or one of the words above. `cause` is equal for runs
+    that fail alike, "" if it passed; `found_by` names what found it. `operations` counts what clients asked,
+    `faults_hit` the faults that had an effect. `started` is in seconds since 1970, `at` in seconds of the campaign when
+    the test was over, `seconds` how long it took, `cpu` the seconds of the processor. `command` shows the run again,
+    `directory` is where it was kept, "" if it was not. `warnings` says which files could not be written.
+    `tested` is None if the test came to no result, or was stored without it. `arcs` is None unless coverage
+    was measured; a stored row has only those that no earlier row of its system has. `run_warnings` are the warnings
+    that the run alone would have printed. `sites` are those of simulated servers. `plan` is that of an aimed run that
+    did not pass, because its seed alone does not repeat it. Only a job that shrinks has `shrinking`, which says why
+    that ended early, and is "" if it did not. `formerly` is the cause that earlier versions gave to this run, if its
+    anomaly has a more exact name now. `key` names the cause without a sentence. `others` are the repeats within the job
+    that have failed in another way; they are not stored with it. Only a run of a search has an `effort`.
+    """
+
+    version: int = VERSION
+    number: int
+    system: str
+    workload: str
+    faults: str
+    bug: str | None = None
+    options: tuple[tuple[str, str], ...] = ()
+    world: str = "simulated"
+    servers: int = 0
+    seed: int
+    grade: Grade | str
+    cause: str = ""
+    sentence: str = ""
+    found_by: tuple[str, ...] = ()
+    operations: int = 0
+    faults_hit: int = 0
+    started: float = 0.0
+    at: float = 0.0
+    seconds: float = 0.0
+    cpu: float = 0.0
+    command: str = ""
+    directory: str = ""
+    warnings: tuple[str, ...] = ()
+    tested: Tested | None = None
+    arcs: Arcs | None = None
+    assertions: tuple[Assertion, ...] = ()
+    run_warnings: tuple[str, ...] = ()
+    sites: RunSites | None = None
+    plan: Plan | None = None
+    formerly: str = ""
+    shrinking: str | msgspec.UnsetType = msgspec.UNSET
+    key: str = ""
+    others: "tuple[Repeat, ...] | msgspec.UnsetType" = msgspec.UNSET
+    effort: Effort | msgspec.UnsetType = msgspec.UNSET
+
+    def as_run(self, planned: Test) -> Test:
+        """The planned test with all that a search has chosen for this run."""
+        test = replace(planned, **dict(self.effort.sizes)) if self.effort else planned
+        return test if self.plan is None else replace(test, seed=self.seed, options=self.options, plan=self.plan)
+
+    @property
+    def exit_code(self) -> int:
+        """That of the test alone."""
+        return {NOT_STARTED: BAD_INPUT, ERROR: OWN_ERROR}.get(self.grade) or of_grade(self.grade)
+
+    @property
+    def name(self) -> str:
+        """The invariant or the anomaly of its cause."""
+        return name_of(self.cause, self.found_by)
+
+    @property
+    def place(self) -> str:
+        """The sites that alone repeat the failure; "" if none are known."""
+        return "" if self.sites is None or self.sites.needs_earlier_faults else ", then ".join(self.sites.blamed)
+
+    @property
+    def passed(self) -> bool:
+        return self.grade == "valid"
+
+    @property
+    def is_doubted(self) -> bool:
+        """Whether it has seen a failure that may be no bug. Even one such run keeps a campaign from passing."""
+        return self.grade == "unknown" and self.sentence.startswith(DOUBTED)
+
+    @property
+    def cost(self) -> tuple[bool, int, int, int]:
+        """Of several runs that fail alike, the one with the least is the easiest to understand.
+
+        In a campaign, only a run in real time has a directory. It comes last, because it cannot be shrunk.
+        """
+        return bool(self.directory), self.operations, self.faults_hit, self.seed
+
+
+class Repeat(Row, frozen=True, kw_only=True):
+    """A run that is not in the plan, which is one line of `repeats.jsonl`. It `repeats` a part `of` an example."""
+
+    of: str
+    repeats: Repeated
+    test: Test
+
+    @property
+    def has_looked(self) -> bool:
+        """Whether it has passed. An aimed run must also have stopped a server at the place of its example's failure."""
+        aim = self.test.plan and self.test.plan.aim
+        return self.passed and (not aim or set(aim.blamed) <= set(self.sites.tried if self.sites else ()))

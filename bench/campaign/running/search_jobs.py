@@ -1,0 +1,73 @@
+"""Lets the search (bench/aiming/scheduler.py) plan the jobs of simulated servers, and tells it of their rows."""
+
+from collections.abc import Collection, Sequence
+from math import inf
+from pathlib import Path
+from typing import get_args
+
+from msgspec.structs import replace
+
+from splitbrain.reports.effort import RunKind
+from splitbrain.reports.sites import RunSites
+
+from ...aiming.scheduler import Scheduler, kinds_of
+from ...aiming.site_table import key_of, read_table, write_tables
+from ...definition.test import run_id
+from ...directories.names import SITES
+from .job import Job
+from .row import Row
+
+
+class SearchJobs:
+    """`tests` take turns, as in a `Plan`. Raises RunDirectoryError if the table of sites in `runs` cannot be read.
+
+    A `campaign` keeps the table with which it began in its directory. When it is resumed it tells all its rows again,
+    and the table in `runs` may have them already. With `only`, a benchmark leaves out kinds of runs.
+    """
+
+    def __init__(
+        self,
+        tests: Sequence[Job],
+        runs: Path,
+        campaign: Path | None = None,
+        only: Collection[RunKind] = get_args(RunKind),
+    ) -> None:
+        self._runs, self._tests = runs, len(tests) or 1
+        kinds = [kinds_of(job.test) for job in tests]
+        self._keys = {place: key_of(job.test) for place, job in enumerate(tests) if kinds[place] != ("drawn",)}
+        if campaign is not None and self._keys and not (campaign / SITES).exists():
+            write_tables(campaign, {key: read_table(runs, key) for key in self._keys.values()})
+        self._schedulers: dict[int, Scheduler] = {}
+        for place, key in self._keys.items():
+            job, wanted = tests[place], [kind for kind in kinds[place] if kind in only]
+            self._schedulers[place] = Scheduler(job.test, wanted, read_table(campaign or runs, key), job.fixed)
+
+    def is_ready(self, job: Job) -> bool:
+        """Whether the runs have ended from which this job learns."""
+        number, place = divmod(job.number, self._tests)
+        return place not in self._schedulers or self._schedulers[place].is_ready(number)
+
+    def planned(self, job: Job) -> Job:
+        """The job as the search wants it. It must be ready, and jobs must come in their order."""
+        number, place = divmod(job.number, self._tests)
+        if place not in self._schedulers:
+            return job
+        turn = self._schedulers[place].next_test(number, job.test)
+        directory = job.directory and str(Path(job.directory).with_name(run_id(turn.test)))
+        blames = turn.effort.kind != "drawn"
+        return replace(
+            job, test=turn.test, directory=directory, effort=turn.effort, blames=blames, unplaced=turn.unplaced
+        )
+
+    def tell(self, row: Row) -> None:
+        """A job has ended."""
+        number, place = divmod(row.number, self._tests)
+        if place in self._schedulers:
+            self._schedulers[place].learn(number, row.effort.work if row.effort else 0, row.sites or RunSites())
+
+    def save(self, last: float = inf) -> None:
+        """Store the tables, with the jobs up to the number `last`. Raises RunDirectoryError if that fails."""
+        schedulers = self._schedulers.items()
+        tables = {self._keys[place]: each.final_table((last - place) / self._tests) for place, each in schedulers}
+        if tables:
+            write_tables(self._runs, tables)

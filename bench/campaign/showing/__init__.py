@@ -1,0 +1,1 @@
+"""The outcome of a campaign for the terminal, the browser and CI."""

@@ -1,0 +1,292 @@
+"""The progress and the summary of a campaign, as text for the terminal."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from splitbrain.reports.assertions import Share, shares_sentence
+from splitbrain.reports.failure import EXCUSED
+from splitbrain.reports.sites import SiteCoverage
+from splitbrain.reports.summary import TONES, Line, Tone
+from splitbrain.reports.tested import Tested
+from splitbrain.reports.words import counted as number_of
+from splitbrain.reports.words import plain
+
+from ...exits import INVALID
+from ..counting.causes import Cause
+from ..counting.tally import Group, Tally
+from ..remembering.memory import tone_of
+from ..remembering.passes import missing_passes
+from ..remembering.triage import Absent, Triage
+from ..running.row import Repeat
+
+MOST: Final = 20
+"""How many causes the terminal shows; the page has them all."""
+TOLERATED: Final = "So few inconclusive runs do not fail the campaign."
+
+
+def counted(tally: Tally) -> str:
+    """How many tests there were of each grade."""
+    return _counted(tally.grades) or "no test has finished yet"
+
+
+def _counted(grades: Counter[str]) -> str:
+    return ", ".join(f"{count:,} {grade}" for grade, count in sorted(grades.items()))
+
+
+def progress(tally: Tally, done: int, size: int | None, seconds: float, left: float | None) -> str:
+    """How far it is, after so many seconds in which `done` tests were over. `left` is what remains of its time."""
+    rate = done / seconds if seconds > 0 else 0.0
+    if left is None and size is not None and rate:
+        left = (size - tally.count) / rate
+    of = "" if size is None else f" of {size:,}"
+    ends = "" if left is None else f"; {length(left)} left"
+    return f"{tally.count:,}{of} tests, {rate:.{0 if rate >= 10 else 1}f} a second{ends}; {counted(tally)}"
+
+
+def keeping_progress(done: int, size: int, left: float | None) -> str:
+    """How far it is with the runs that are repeated after the tests."""
+    ends = "" if left is None else f"; {length(left)} left"
+    return f"the tests are over; shrinking and keeping examples, {done} of {size} done{ends}"
+
+
+def time_spent(seconds: float, shrinking: float) -> str:
+    """The length of a campaign, such as `2 min, of which 40 s to keep and shrink examples`."""
+    whole = f"{seconds:.1f} s" if seconds < 10 else length(seconds)
+    return f"{whole}, of which {length(shrinking)} to keep and shrink examples" if shrinking >= 1 else whole
+
+
+def length(seconds: float) -> str:
+    """A length of time in words, as exact as it matters: `4 min`."""
+    for size, name in ((3600, "h"), (60, "min")):
+        if seconds >= 2 * size:
+            return f"{seconds / size:.0f} {name}"
+    return f"{max(0, seconds):.0f} s"
+
+
+def cause_lines(group: Group) -> list[Line]:
+    """A symptom, the moment it is seen for the first time."""
+    row = group.examples[0]
+    is_repeat = isinstance(row, Repeat)
+    said = (("known", group.known), ("still there", group.is_old), ("new", group.new and not is_repeat))
+    mark = next((word for word, is_so in said if is_so), "found")
+    seed = f"seed {row.seed}, repeated" if is_repeat else f"seed {row.seed}"
+    text = f"{mark}: {row.grade.upper()} {plain(group.system_name)}: {plain(group.name)} ({seed})"
+    return [Line(text, "dim" if group.known else TONES.get(row.grade, "unsure"))]
+
+
+def table(tally: Tally) -> list[tuple[str, ...]]:
+    """The kinds of tests with how often they came to what; the first row has the names of the columns."""
+    rows = [(*tally.headings, *tally.columns)]
+    for kind, grades in sorted(tally.kinds.items()):
+        names = (name or "-" for name in kind._replace(system=tally.name_of(kind.system))[: len(tally.headings)])
+        rows.append((*names, *(f"{grades[grade]:,}" if grades[grade] else "-" for grade in tally.columns)))
+    return rows
+
+
+def summary(triage: Triage) -> Iterator[Line]:
+    """The whole campaign: the table, then the causes of failures with the command that shows each."""
+    tally = triage.tally
+    rows = table(tally)
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for place, row in enumerate(rows):
+        cells = (
+            plain(cell).ljust(width) if column < len(tally.headings) else cell.rjust(width)
+            for column, (cell, width) in enumerate(zip(row, widths, strict=True))
+        )
+        yield Line("  ".join(cells).rstrip(), "dim" if place == 0 else "plain")
+    yield Line("")
+    yield from totals(tally, files=True)
+    yield from _causes(triage)
+
+
+def digest(triage: Triage) -> Iterator[Line]:
+    """The summary without the table. The totals of many systems are left out, unless they ask for attention."""
+    tally = triage.tally
+    few = len(tally.by_system) <= 2
+    for system in sorted({kind.system for kind in tally.kinds}):
+        if len(variants := tally.variants(system)) > 1:
+            for options, grades in variants.items():
+                yield Line(f"{plain(tally.name_of(system))} with {plain(options) or 'no options'}: {_counted(grades)}")
+    is_wanted = few or tally.coverage or tally.assertions
+    yield from (line for line in totals(tally) if is_wanted or line.tone == "unsure")
+    yield from _causes(triage)
+    yield from (Line(""),) if triage.causes or triage.absent else ()
+
+
+def last_line(tally: Tally, seconds: float) -> Line:
+    """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
+    tone: Tone = "bad" if tally.failures else "good" if tally.count and not any(tally.codes) else "unsure"
+    return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}", tone, verdict=True)
+
+
+def verdict_line(triage: Triage, spent: str) -> Line:
+    """The outcome of a campaign, such as `1 new cause, 1 known: 680 passed, 2 failed, 4 known in 20 s`."""
+    text = ": ".join(filter(None, (triage.headline, f"{triage.tally.outcome} in {spent}")))
+    is_doubtful = triage.exit_code or triage.shortfall
+    tone: Tone = "bad" if triage.exit_code == INVALID else "unsure" if is_doubtful else "good"
+    return Line("; ".join(filter(None, (text, triage.caveat))), tone, verdict=True)
+
+
+def _causes(triage: Triage) -> Iterator[Line]:
+    for cause in triage.causes[:MOST]:
+        yield Line("")
+        yield from _cause(cause, mark(triage, cause))
+        yield from (Line(f"  {TOLERATED}", "dim"),) if is_tolerated(triage, cause) else ()
+    if len(triage.causes) > MOST:
+        yield Line("")
+        yield Line(f"… and {len(triage.causes) - MOST:,} more causes in the report", "dim")
+    for each in triage.absent[:MOST]:
+        yield Line("")
+        yield Line(f"{each.status}: {plain(each.cause.full_name)}", tone_of(each.status))
+        yield from (Line(f"  with {plain(each.cause.options)}", "dim"),) if each.cause.options else ()
+        yield from (Line(f"  {plain(sentence, 1_000)}") for sentence in absence(each))
+
+
+def tested_sentence(tested: Tested) -> str:
+    """The sum of what the runs of one system have tested."""
+    phrase = tested.phrase + (f"; faults with an effect: {tested.families}" if tested.episodes else "")
+    if not tested.failover_missed:
+        return phrase
+    advice = "try more seeds, and check that the system can fail over"
+    return f"no failover before the heal, although faults took the leader away: {advice}; {phrase}"
+
+
+def totals(tally: Tally, *, files: bool = False) -> Iterator[Line]:
+    """For each system, what its runs have tested and warned of, and the assertions and branches not reached."""
+
+    def name(system: str) -> str:
+        return plain(tally.name_of(system))
+
+    for system, tested in sorted(tally.by_system.items()):
+        yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
+    for system, efforts in sorted(tally.efforts.items()):
+        yield Line(f"{name(system)}: {efforts.sentence(tally.sites.get(system, SiteCoverage()))}")
+    for system, sites in sorted(tally.sites.items()):
+        if files and sites.tried:
+            yield Line(f"{name(system)}: {sites.sentence}")
+            yield from (Line(f"  {plain(row, 1_000)}", "dim") for row in sites.rows())
+    for system, (runs, example) in sorted(tally.warned.items()):
+        yield Line(
+            f"{name(system)}: {number_of(runs, 'run')} passed with a warning, such as seed {example.seed}:", "unsure"
+        )
+        yield from (
+            Line(f"  {plain(text, 1_000)}", "unsure") for text in example.run_warnings if not text.startswith(EXCUSED)
+        )
+    yield from excuse_lines(tally)
+    for system, shares in tally.assertions.items():
+        yield from _share_lines(tally.name_of(system), shares)
+    for system, branches in tally.coverage.items():
+        yield Line("")
+        yield Line(f"Coverage of {name(system)}: {branches.sentence}", "strong")
+        for each in branches.unreached:
+            yield Line(f"  {plain(each.file, 1_000)}:{each.line}  {plain(each.sentence)}")
+
+
+def excuse_lines(tally: Tally) -> Iterator[Line]:
+    """The failures that were excused. Even `-q` prints them."""
+    for (system, _), (seed, text) in sorted(tally.excuses.items()):
+        yield Line(f"{plain(tally.name_of(system))}, seed {seed}: {text}", "unsure", verdict=True)
+
+
+def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
+    yield Line("")
+    yield Line(f"Assertions of {plain(system)}: {shares_sentence(shares)}", "strong")
+    width = max(len(share.words) for share in shares)
+    for share in shares:
+        where = f" ({share.location})" if share.location else ""
+        text = f"  {share.words:{width}}  {share.kind:9}  {share.message}{where}"
+        yield Line(plain(text, 1_000), "plain" if share.met else "unsure")
+
+
+def mark(triage: Triage, cause: Cause) -> str:
+    """The label beside a cause's name, such as `new`. Without an earlier campaign, only known causes have one."""
+    if cause.known or (triage.previous and cause.failed):
+        return triage.status(cause)
+    return "" if not triage.previous else "new" if cause.new else "still there"
+
+
+def is_tolerated(triage: Triage, cause: Cause) -> bool:
+    """Whether these are inconclusive runs, of which the campaign has few enough."""
+    return cause.is_inconclusive and not (cause.known or triage.caveat)
+
+
+def counted_name(cause: Cause) -> str:
+    """Such as `3 × raft: stale read`. A cause that only repeats have shown has no number."""
+    return f"{cause.count:,} × {cause.full_name}" if cause.count else cause.full_name
+
+
+def repeated(cause: Cause) -> str:
+    """The repeats that have shown the cause; "" if none has."""
+    return f"{number_of(cause.repeats, 'repeat')} of earlier examples failed in this way" if cause.repeats else ""
+
+
+def needs(cause: Cause) -> str:
+    """The faults that the shrunk run needs, such as `2 × kill, partition`; "" if that is not known."""
+    needed = cause.explanation.needs
+    counts = sorted(Counter(needed or ()).items())
+    listed = ", ".join(family if count == 1 else f"{count} × {family}" for family, count in counts)
+    return "no fault" if needed == () else listed
+
+
+def faults(cause: Cause) -> tuple[str, str] | None:
+    """A label and the faults that a failure needs, or else those that all its runs had. None if there are no such."""
+    if needs(cause):
+        return "Faults needed", needs(cause)
+    if not cause.failed or not cause.families:
+        return None
+    label = "Faults in its run" if cause.count + cause.repeats == 1 else "Faults in all its runs"
+    return label, ", ".join(sorted(cause.families))
+
+
+def absence(absent: Absent) -> Iterator[str]:
+    """The evidence that a remembered cause is gone, or why there is too little."""
+    cause = absent.cause
+    failures, runs = cause.frequency
+    yield f"It was seen in {failures:,} of {number_of(runs, 'run')}, last in the campaign {cause.last_seen}."
+    if absent.status == "not tested":
+        yield f"This campaign has no test of {cause.system_name}{f' with the bug {cause.bug}' if cause.bug else ''}."
+        return
+    yield from _repeated_examples([row for row in absent.repeats if row.repeats == "example"])
+    if cause.repeats.failures and cause.repeats.passes:
+        before = f"{cause.repeats.failures:,} of {number_of(cause.repeats.runs, 'other seed')}"
+        yield f"The faults of its example failed with {before}, and have now passed with {cause.repeats.passes:,}."
+    passed = f"Since it was seen, {number_of(cause.looked, 'run')} that could show it passed"
+    if absent.status == "gone":
+        yield f"{passed}."
+    else:
+        yield f"{passed}: it takes up to {missing_passes(cause):,} more to call it gone."
+    if absent.status == "not seen":
+        yield f'To let the campaign pass meanwhile, add "{cause.full_name}" to `known` in its file.'
+
+
+def _repeated_examples(rows: Sequence[Repeat]) -> Iterator[str]:
+    for row in rows:
+        if row.exit_code == INVALID:
+            yield f"Its example with seed {row.seed} now fails in another way: {row.name}."
+        elif not row.passed:
+            yield f"Its example with seed {row.seed} now has no verdict ({row.grade}): {row.sentence}."
+        elif not row.has_looked:
+            yield f"Its example with seed {row.seed} no longer comes to the place of its failure."
+    if passed := sum(row.has_looked for row in rows):
+        many = "Its" if passed == len(rows) else f"{passed} of its"
+        yield "Its example now passes." if len(rows) == 1 else f"{many} {len(rows)} examples now pass."
+
+
+def _cause(cause: Cause, label: str) -> Iterator[Line]:
+    shown = cause.explanation
+    tone: Tone = "dim" if cause.known else TONES.get(shown.row.grade, "unsure")
+    yield Line(", ".join(filter(None, (plain(counted_name(cause), 400), label))), tone)
+    if cause.options:
+        yield Line(f"  with {plain(cause.options)}", "dim")
+    if cause.repeats:
+        yield Line(f"  {repeated(cause)}", "dim")
+    if cause.other_names:
+        yield Line(f"  also seen as {plain('; '.join(cause.other_names))}", "dim")
+    if shown.sentence:
+        yield Line(f"  seed {shown.row.seed}{', shrunk' if shown.is_shrunk else ''}: {plain(shown.sentence, 1_000)}")
+    if shown.place:
+        yield Line(f"  place: {plain(shown.place, 1_000)}")
+    if shown.needs is not None:
+        yield Line(f"  needs {needs(cause)}" + (f"; ends in {plain(shown.function)}" if shown.function else ""))
+    yield Line(f"  {shown.command}", "command")

@@ -1,0 +1,301 @@
+"""One sitting of a campaign: repeats the examples of open causes, runs the tests, and keeps new examples."""
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from math import inf
+from pathlib import Path
+from shutil import rmtree
+from typing import Final, Protocol
+
+from msgspec import UNSET
+from msgspec.structs import asdict, replace
+
+from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.summary import Line
+from splitbrain.reports.words import printable
+from splitbrain.support.interrupts import PRESSES
+
+from ..directories.directory import place
+from .counting.examples import Keeping, put_in_place, remove_others
+from .remembering.night import Night
+from .remembering.repeats import RepeatJobs
+from .running.early_verdicts import EarlyVerdicts, early_sentence, is_certain
+from .running.job import OUT_OF_TIME, Job
+from .running.loop import Executor, work_off
+from .running.row import Repeat, Row
+from .running.search_jobs import SearchJobs
+from .running.store import REPEATS, Store, read_rows
+from .showing import words
+
+LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
+"""Seconds between two reports of progress: on a terminal, and elsewhere at first and later."""
+FOR_OTHER_SEEDS: Final = 0.25
+"""The share of the time that is left, in which examples may be run with other seeds: before the tests, and after."""
+
+
+class Screen(Protocol):
+    """The terminal. `say` sets its line of progress, which the other methods clear."""
+
+    @property
+    def in_place(self) -> bool: ...
+    def say(self, text: str) -> None: ...
+    def clear(self) -> None: ...
+    def show(self, lines: Sequence[Line]) -> None: ...
+    def announce(self, text: str) -> None: ...
+    def complain(self, text: str) -> None: ...
+
+
+class Sitting:
+    """Counts, writes and shows the runs of a campaign. `night` has counted those that are stored already."""
+
+    def __init__(
+        self,
+        night: Night,
+        store: Store,
+        keeping: Keeping,
+        search: SearchJobs,
+        max_failures: int | None,
+        early: EarlyVerdicts,
+        screen: Screen,
+    ) -> None:
+        self._night = night
+        self._early = early
+        early.show = self._show_early
+        self._foretold: set[tuple[str, str, bool]] = set()
+        self._plan = night.plan
+        self._store = store
+        self._tally = tally = night.tally
+        self._repeats = RepeatJobs(night)
+        self._done = set[int]()
+        for row in read_rows(night.directory):
+            search.tell(row)
+            self._done.add(row.number)
+        self._shrinking: dict[int, str] = {}
+        self._max_failures = max_failures
+        self._keeping = keeping
+        self._search = search
+        self._tests_ended: float | None = None
+        self.problem = ""
+        self._before = tally.ended
+        self._counted = tally.count
+        self._begun = time.monotonic()
+        self._screen = screen
+        self._often = LIVE_EVERY if self._screen.in_place else PLAIN_EVERY
+        self._next = self._begun + self._often
+
+    def beginning(self, where: str) -> str:
+        """The plan of the campaign, in a line."""
+        done = len(self._done)
+        size, tests = self._plan.size, len(self._plan.tests)
+        many = (
+            f"{size:,} test{'s' * (size != 1)}"
+            if size is not None
+            else f"seeds from {self._plan.tests[0].test.seed} for {words.length(self._plan.seconds or 0)}"
+        )
+        goes_on = f", {done:,} of them done" if done else ""
+        each = f", {tests} kinds of tests" if tests > 1 else ""
+        return f"campaign {self._night.about.name}: {many}{goes_on}{each}, {where}"
+
+    def run(self, executor: Executor) -> bool:
+        """Run what is left, and keep examples of what went wrong. Whether it was interrupted.
+
+        If results cannot be written any more it ends, and `problem` says why.
+        """
+        try:
+            with PRESSES.held():  # until `_more` or `go_on`, so that each stored row is also counted
+                self._repeat(executor, self._repeats.examples, None)
+                self._repeat(executor, self._repeats.other_seeds, self._left())
+                jobs, search = map(self._placed, self._plan.left(self._done)), self._search
+                work_off(jobs, executor, self._tell, self._more, search.planned, search.is_ready)
+                search.save()
+                self._tests_ended = self.seconds
+                if self._keeping.examples:
+                    self._repeat(executor, self._repeats.measurements, self._left())
+                    self._keep_examples(executor)
+        except KeyboardInterrupt:
+            self._count_unfinished()
+            return True
+        except ConnectionError as error:
+            self._screen.complain(str(error))
+            return True
+        except RunDirectoryError as error:
+            self.problem = str(error)
+        return False
+
+    def shrinking(self, example: Row) -> str:
+        """Why the shrinking of an example ended early or did not begin; "" if it came to its end."""
+        return self._shrinking.get(example.number, "") if self._keeping.shrink_seconds else "shrinking was turned off"
+
+    @contextmanager
+    def shown(self) -> Iterator[None]:
+        """Show in this block how far it is."""
+        try:
+            yield
+        finally:
+            self._screen.clear()
+
+    def _placed(self, job: Job) -> Job:
+        """In real time nothing happens twice: such a test is kept while it runs."""
+        if not job.alone:
+            return job
+        directory = place(self._night.directory.parent, self._night.directory.name, job.test)
+        return replace(job, directory=str(directory))
+
+    def _repeat(self, executor: Executor, next_round: Callable[[], list[Job]], left: float | None) -> None:
+        """Run one round of repeats after the other. If there are seconds `left`, they get only a share of these."""
+        end, before = inf if left is None else self.seconds + FOR_OTHER_SEEDS * left, len(self._night.repeats)
+
+        def has_time() -> bool:
+            PRESSES.hear()
+            self._report(lambda: f"repeating examples, {len(self._night.repeats) - before:,} runs done")
+            return self.seconds < end
+
+        while has_time() and (jobs := next_round()):
+            work_off(map(self._placed, jobs), executor, self._tell_repeat, has_time)
+
+    def _show_early(self, row: Row) -> None:
+        """The repeats of a failed aimed run can take minutes, so its failure is shown before them."""
+        failure = row.system, row.key, is_certain(row)
+        if row.plan and row.number >= 0 and not self._is_counted(row) and failure not in self._foretold:
+            self._foretold.add(failure)
+            self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
+
+    def _is_counted(self, row: Row) -> bool:
+        """Whether the campaign has a cause with this failure."""
+        return any((each.system, each.key) == (row.system, row.key) for each in self._tally.groups)
+
+    def _count_unfinished(self) -> None:
+        """Count the failures of the tests that Ctrl-C has given up."""
+        with PRESSES.held():
+            for row in self._early.unfinished():
+                if row.number >= 0 and row.number not in self._done:
+                    self._tell(row)
+
+    def _tell_repeat(self, row: Row) -> None:
+        repeat = self._repeats.repeat(row)
+        self._count_repeat(repeat)
+        self._count_seconds(row.others or ())
+        if repeat.repeats == "measure":
+            self._beside_example(int(repeat.of), [repeat])
+
+    def _tell(self, row: Row) -> None:
+        self._done.add(row.number)
+        self._search.tell(row)
+        self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
+        self._count_seconds(row.others or ())
+
+    def _beside_example(self, example: int, repeats: Iterable[Repeat]) -> None:
+        """Take repeats of an example. Another failure among them is mostly the same bug, and is only shown.
+
+        Beside a known cause it is a cause of its own, because the campaign would otherwise pass.
+        """
+        groups = self._tally.groups.values()
+        is_known = any(group.known for group in groups if example in (each.number for each in group.examples))
+        for row in repeats:
+            failure = row.system, row.key, True
+            if not row.found_by or self._is_counted(row):
+                continue
+            if is_known:
+                self._count_seconds([row])
+            elif failure not in self._foretold:
+                self._foretold.add(failure)
+                self._screen.show(
+                    [Line(f"note: a repeat of an example of {self._tally.name_of(row.system)} failed with {row.name}")]
+                )
+
+    def _count_seconds(self, rows: Iterable[Repeat]) -> None:
+        for row in rows:
+            self._count_repeat(self._repeats.second(row))
+
+    def _count_repeat(self, row: Repeat) -> None:
+        with Store(self._night.directory, REPEATS) as store:
+            self._count(store, row)
+
+    def _count(self, store: Store, row: Row) -> None:
+        if row.directory and row.passed:
+            rmtree(row.directory, ignore_errors=True)
+        kept = Path(row.directory).name if row.directory and not row.passed else ""
+        row = replace(row, at=round(self.seconds, 3), directory=kept, others=UNSET)
+        self._early.end(row)
+        first = self._night.add(row)
+        store.write(row)  # If the disk is full, the row has counted all the same.
+        if first is not None:
+            self._screen.show(words.cause_lines(first))
+
+    def _keep_examples(self, executor: Executor) -> None:
+        """Keep one run of each cause in any case. Shrink it, and keep further runs, as far as the time allows."""
+        directory, keeping = self._night.directory, self._keeping
+        first, further = keeping.missing()
+        had_results = {row.number for group in self._tally.groups.values() for row in group.examples if row.tested}
+        durations: list[float] = []
+        places = {job.number: Path(str(job.directory)) for job in (*first, *further)}
+        tests = {job.number: job.test for job in (*first, *further)}
+        waiting = {job.number for job in (*first, *further) if job.shrink_seconds}
+        self._shrinking = dict.fromkeys(waiting, "the campaign was interrupted")
+
+        def tell(row: Row) -> None:
+            put_in_place(row, places[row.number])
+            again = Repeat(**asdict(replace(row, directory="")), of="", repeats="second", test=tests[row.number])
+            self._beside_example(row.number, [again, *(row.others or ())])
+            if row.number in waiting:
+                waiting.remove(row.number)
+                self._shrinking[row.number] = row.shrinking if isinstance(row.shrinking, str) else row.sentence
+            durations.append(row.seconds)
+            if row.tested is None and row.number in had_results:
+                self._screen.show(
+                    [Line(printable(f"note: seed {row.seed} of {row.system}, repeated: {row.sentence}"), "unsure")]
+                )
+
+        def progress() -> str:
+            return words.keeping_progress(len(durations), len(first) + len(further), self._left())
+
+        def go_on() -> bool:
+            PRESSES.hear()
+            self._report(progress)
+            return True
+
+        def has_time() -> bool:
+            left = self._left()
+            return go_on() and (left is None or left > min(durations, default=0))
+
+        if any(job.shrink_seconds for job in (*first, *further)):
+            self._screen.say(progress())
+        work_off(first, executor, tell, go_on, lambda job: keeping.with_share(job, first, self._left()))
+        work_off(further, executor, tell, has_time, lambda job: keeping.with_share(job, further, self._left()))
+        self._shrinking |= dict.fromkeys(waiting, OUT_OF_TIME)
+        remove_others(directory, self._plan, self._tally)
+
+    def _more(self) -> bool:
+        PRESSES.hear()
+        self._report(self._progress)
+        if self._max_failures is not None and self._tally.failures >= self._max_failures:
+            return False
+        left = self._left()
+        return left is None or left > self._keeping.reserve() + self._tally.longest_test
+
+    def _report(self, progress: Callable[[], str]) -> None:
+        """Show the progress, if it is time for that."""
+        now = time.monotonic()
+        if now >= self._next:
+            self._screen.say(progress())
+            self._often = self._often if self._screen.in_place else min(2 * self._often, SELDOM)
+            self._next = now + self._often
+
+    def _left(self) -> float | None:
+        """The seconds until the campaign must end; None if it has no such limit."""
+        return None if self._plan.seconds is None else self._plan.seconds - self.seconds
+
+    def _progress(self) -> str:
+        seconds = time.monotonic() - self._begun
+        return words.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, self._left())
+
+    @property
+    def keeping_seconds(self) -> float:
+        """The part of `seconds` that came after the tests, in which examples were kept and shrunk."""
+        return 0.0 if self._tests_ended is None else self.seconds - self._tests_ended
+
+    @property
+    def seconds(self) -> float:
+        """For how long the campaign has run, all sittings together, in seconds."""
+        return self._before + time.monotonic() - self._begun
