@@ -6,6 +6,7 @@ from splitbrain.reports.faults import active
 from splitbrain.reports.story.event_sentences import denied, written
 from splitbrain.reports.story.fault_steps import BLOCKING, Hit
 from splitbrain.reports.story.values import mentions
+from splitbrain.reports.traffic.losses import losses_in_words
 from splitbrain.reports.traffic.whereabouts import Whereabouts
 
 from .failed_run import FailedRun
@@ -36,4 +37,13 @@ def faults_around(run: FailedRun, missed: Whereabouts | None) -> list[Hit]:
         for fault in active(run.faults, copy.sent, copy.sent)
         if copy.is_late and fault.unit is not None and (copy.src, copy.dst) in links.get(fault.unit, ())
     }
-    return [replace(each, holds_value=each in holding) for each in run.faults]
+    return [replace(each, losses=_losses(run, each, missed), holds_value=each in holding) for each in run.faults]
+
+
+def _losses(run: FailedRun, fault: Hit, missed: Whereabouts | None) -> str | None:
+    losses = run.effects[fault.unit].losses if fault.unit in run.effects else ()
+    if not losses:
+        return None
+    if run.is_application and missed is None:
+        losses = tuple(each for each in losses if each.server not in run.databases)
+    return losses_in_words(losses, fault.start, missed) if losses else "the database"

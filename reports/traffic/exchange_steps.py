@@ -37,15 +37,16 @@ def _step(exchange: Exchange, wanted: Collection[str], faults: Sequence[Span], r
     is_prompt = not delay and not any(it.sent <= each.start <= (it.arrived or 0) for each in faults)
     time = (it.arrived or it.sent) if is_prompt else it.sent
     text = f"{it.client} → {it.server} (connection {it.connection}): `{asked}`{delay}"
-    again = f"; it is sent {counted(repeats, 'more time')} later" * bool(repeats)
+    sequel = f"; it is sent {counted(repeats, 'more time')} later" * bool(repeats)
+    sequel += "; no commit of this transaction is seen" * it.is_left_open
     request = _message(time, it.client, it.server, asked, text, is_lost=it.arrived is None)
     if answer is None:
-        return replace(request, text=text + ", and is never answered" * (it.arrived is not None) + again)
+        return replace(request, text=text + ", and is never answered" * (it.arrived is not None) + sequel)
     waited = answer.time - (it.arrived or it.sent)
     slowly = f", after {duration(waited)}" * (waited >= LATE)
-    late_answer = replace(answer, text=f"{back}, for `{clipped(asked, 50)}`{slowly}: {answer.text}{again}")
+    late_answer = replace(answer, text=f"{back}, for `{clipped(asked, 50)}`{slowly}: {answer.text}{sequel}")
     is_echo = answer.text == f"`{asked}`"  # as of BEGIN
-    whole = text + f" ⇒ {answer.text}" * (not is_echo) + slowly + again
+    whole = text + f" ⇒ {answer.text}" * (not is_echo) + slowly + sequel
     return replace(request, text=whole, marks=(*request.marks, *answer.marks), halves=(request, late_answer))
 
 

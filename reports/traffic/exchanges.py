@@ -49,6 +49,11 @@ class Exchange:
         return not self.has_succeeded or self.returned is None or self.returned - self.sent >= LATE
 
     @property
+    def is_left_open(self) -> bool:
+        """Whether it is the last known statement of a transaction that it does not end."""
+        return self is self.transaction[-1] and self.reply is not None and self.reply.in_transaction
+
+    @property
     def last_pieces(self) -> list[Transfer]:
         """The transfers that have completed its request and its reply."""
         return [*{each.src: each for each in self.transfers}.values()]

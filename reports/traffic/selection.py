@@ -40,8 +40,8 @@ class Selection:
         """The exchanges of the story, the most important first."""
         wanted = [*self._by_values()] or [*self._by_rows()]
         kept = [*dict.fromkeys(each for each in wanted if not _is_control(each))][:MOST]
-        changing = [each.transaction for each in kept if writes(each)]
-        return [*dict.fromkeys((*kept, *(each[end] for end in (-1, 0) for each in changing)))]
+        framed = [each.transaction for each in kept if writes(each) or each.transaction[-1].is_left_open]
+        return [*dict.fromkeys((*kept, *(each[end] for end in (-1, 0) for each in framed)))]
 
     @cached_property
     def work(self) -> list[Exchange]:

@@ -40,6 +40,10 @@ class Whereabouts:
         return 2 * len(self._synced_at(self.acknowledged)) > len(self.servers)
 
     @property
+    def was_in_no_synced_file(self) -> bool:
+        return all(self.has_synced_nothing(each, self.acknowledged) for each in self.servers)
+
+    @property
     def was_copied(self) -> bool:
         """Whether another server had it in a file when it was acknowledged."""
         return any(self.files(each, self.acknowledged) for each in self._reached(self.acknowledged))
@@ -119,10 +123,10 @@ class Whereabouts:
         time = self.acknowledged
         if synced := self._synced_at(time):
             yield f"{listed(synced)} had it in a synced file"
-        elif all(self.has_synced_nothing(each, time) for each in self.servers):
+        elif self.was_in_no_synced_file:
             yield "it was in no synced file"
         elif files := self.files(self.server, time):
-            yield f"{self.server} had written it to `{plain(next(iter(files)), 80)}` without a sync"
+            yield f"{self.server} had written it to `{plain(next(iter(files)), 80)}`, but not synced it since"
         elif self.has_synced_nothing(self.server, time):
             yield f"it was in no synced file of {self.server}"
 

@@ -6,6 +6,7 @@ from samples.handmade import MS
 from samples.made_runs import MadeRun
 
 from splitbrain.nemesis.fault import Place
+from splitbrain.nemesis.loss import Loss
 from splitbrain.reports.anomalies import usual_causes
 from splitbrain.reports.premises import false_premises
 from splitbrain.reports.server_record import LogLine, RoleSpan
@@ -69,7 +70,7 @@ def test_a_search_in_vain_does_not_show_that_nobody_had_the_value(data: bytes, s
         ([], ["it was in no synced file"]),
         ([wrote("log"), synced("log", takes=100)], ["it was in no synced file"]),
         ([wrote("log"), synced("log")], ["n1 had it in a synced file"]),
-        ([wrote("log"), synced("other")], ["n1 had written it to `log` without a sync"]),
+        ([wrote("log"), synced("other")], ["n1 had written it to `log`, but not synced it since"]),
         ([wrote("log", b"compressed"), synced("log")], []),
     ],
 )
@@ -78,6 +79,30 @@ def test_the_value_on_the_disk(calls: list[FileCall], claim: list[str]) -> None:
     run.calls += calls
     run.fault("kill", "n1", 1000, 2000)
     assert [each.partition(", ")[2] for each in run.told() if each.startswith("When")] == claim
+
+
+@pytest.mark.parametrize(
+    ("calls", "lost"),
+    [
+        (
+            [wrote("new"), FileCall("n1", 151 * MS, "rename", "new", "data")],
+            "n1/data (1 sector); 246 was written there 851 ms earlier. "
+            "By default ext4 would have kept that, but XFS would not",
+        ),
+        (
+            [wrote("log", b"compressed"), synced("log")],
+            "n1/data (1 sector), n1/txn/7 (its name); the oldest was made 2.00 s earlier. "
+            "By default ext4 would have kept n1/data, but XFS would not",
+        ),
+        ([wrote("txn/7", b"merge")], ""),  # The value was still in memory.
+    ],
+)
+def test_a_power_failure_names_the_file_that_lost_the_value(calls: list[FileCall], lost: str) -> None:
+    run = missed("n1")
+    run.calls += calls
+    losses = Loss("n1", "txn/7", "its name", 2000 * MS), Loss("n1", "data", "1 sector", 851 * MS, ext4_keeps=True)
+    run.fault("power", "n1", 1000, 2000, stall=1, detail="n1 (unsynced changes of n1/txn/7 lost)", losses=losses)
+    assert "n1 loses power" + (lost and f", and the disk loses unsynced changes of {lost}") in run.told()
 
 
 @pytest.mark.parametrize(("stall", "end", "told"), [(300, 1000, [350]), (6000, 7000, [])])

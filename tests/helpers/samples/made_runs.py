@@ -64,7 +64,7 @@ class MadeRun:
     def told(self, **options: Any) -> list[str]:
         """The steps and the note of its story, which must be true in time."""
         failed = self.failed(**options)
-        self.story, self.servers_after = story_of_programs(failed)
+        self.story, _ = story_of_programs(failed)
         messages = [(each.src, each.dst, each.sent, each.arrived) for each in self.transfers]
         assert not untruths(self.story.sentences, failed.history, messages)
         return [*(each.text for each in self.story.sentences), self.story.note]
