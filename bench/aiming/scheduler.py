@@ -4,8 +4,8 @@
     drawn    has the faults that its seed draws                 nemesis/planner.py
     walk     changes the majority in the middle of a protocol   walks.py
 
-The next run is of the kind that has had the least work. Work is counted and not timed, and each run learns from a
-fixed number of the runs before it. So a search repeats on any machine, and with any number of workers.
+The next run is of the kind that is furthest behind its share. Work is counted and not timed, and each run learns from
+a fixed number of the runs before it. So a search repeats on any machine, and with any number of workers.
 """
 
 from collections import Counter
@@ -157,13 +157,13 @@ class _Ledger:
             self.avoided.add("aimed")
 
     def least_served(self, begun: dict[RunKind, int]) -> RunKind:
-        """The kind that has had the least work, if the runs that have begun cost as much as those before them."""
+        """The kind that is furthest behind its share, if the runs that have begun cost as much as those before them."""
 
-        def work(kind: RunKind) -> int:
+        def work(kind: RunKind) -> float:
             so_far = self._work[kind] + (begun[kind] - self.runs[kind]) * self._expected(kind)
             weight = self._weight_of_aimed if kind == "aimed" else 1
             head_start = (weight - 1) * self._expected("drawn")  # so that a rare kind does not come first
-            return head_start + weight * so_far
+            return head_start + weight * so_far / tuning.SHARES[kind]
 
         kinds: list[RunKind] = [kind for kind in self._kinds if kind not in self.avoided]
         return min(kinds, key=work) if kinds else "drawn"

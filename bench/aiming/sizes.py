@@ -38,7 +38,8 @@ def of_drawn_run(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, 
 def of_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
     """A walk has many keys, unless the system has only one. Some later walks have more servers."""
     sizes = {"keys": tuning.KEYS} if "keys" not in fixed and 1 < test.keys < tuning.KEYS else {}
-    if (earlier + 1) % tuning.LARGER_WALKS or "servers" in fixed or not _can_grow(test):
+    is_due = earlier >= tuning.SMALL_WALKS and (earlier - tuning.SMALL_WALKS) % tuning.LARGER_WALKS == 0
+    if not is_due or "servers" in fixed or not _can_grow(test):
         return sizes
     sizes["servers"] = tuning.MORE_SERVERS
     if "clients" not in fixed:

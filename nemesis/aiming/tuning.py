@@ -10,8 +10,10 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from ..plan import Move
 from ..scene import Restarted, Way
 
-# Sharing the work (bench/aiming/scheduler.py). All kinds of runs get the same work, with these exceptions.
+# Sharing the work (bench/aiming/scheduler.py)
 
+SHARES: Final = {"aimed": 1, "drawn": 1, "walk": 2}
+"""The work of each kind of run. Most bugs of files show in the first aimed runs; one of elections takes 100 scenes."""
 WITHOUT_NEW_SITES: Final = 3
 """An aimed run with few new sites counts so many times. A further try of a site finds much less than the first."""
 AIMED_IN_APPLICATIONS: Final = 7
@@ -32,8 +34,9 @@ MOST_SCENES: Final = 70
 """A longer walk would save few starts, and each repeat of a failure would cost more."""
 KEYS: Final = 16
 """The keys of a walk. A scene writes three, so a key lasts until an absent server is back."""
-LARGER_WALKS, MORE_SERVERS = 4, 5
-"""One in so many walks has so many servers. Some bugs need two absent servers, but most take much longer with five."""
+MORE_SERVERS: Final = 5
+SMALL_WALKS, LARGER_WALKS = 5, 3
+"""After so many walks, one in so many has more servers. Some bugs need two absent ones, but most then take longer."""
 
 # The plan of an aimed run (bench/aiming/aims.py, site_table.py)
 

@@ -82,17 +82,17 @@ def test_the_plans_do_not_depend_on_the_number_of_workers(tmp_path):
         assert (tmp_path / str(count) / "sites.json").read_text() == (tmp_path / "alone" / "sites.json").read_text()
 
 
-def test_the_kinds_get_the_same_work_and_begin_short(tmp_path):
+def test_the_kinds_get_their_shares_and_begin_short(tmp_path):
     jobs = search(tmp_path)
     assert [job.effort.kind for job in jobs[:3]] == ["aimed", "drawn", "walk"]
-    assert shares(jobs) == pytest.approx([1 / 3] * 3, abs=0.04)
+    assert shares(jobs) == pytest.approx([1 / 4, 1 / 4, 1 / 2], abs=0.04)
     assert [len(test.plan.walk) for test in of_kind(jobs, "walk")[:6]] == [14, 28, 42, 56, 70, 70]
     assert [test.operations for test in of_kind(jobs, "drawn")[:4]] == [400, 800, 1200, CLUSTER.test.operations]
 
 
 def test_aimed_runs_without_new_sites_get_less(tmp_path):
     jobs = search(tmp_path, Workers(sites=lambda _: RunSites(tried=("common",), has_sites=True)))
-    assert shares(jobs) == pytest.approx([1 / 7, 3 / 7, 3 / 7], abs=0.05)
+    assert shares(jobs) == pytest.approx([0.1, 0.3, 0.6], abs=0.05)
 
 
 @pytest.mark.parametrize(
@@ -118,7 +118,7 @@ def test_a_program_without_files_is_not_aimed_at_for_long(tmp_path):
 def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_path):
     def sizes(job=CLUSTER, avoided=()):
         jobs = search(tmp_path, Workers(sites=lambda _: RunSites(avoided=avoided)), 12, job)
-        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[2:4]]
+        return [(test.servers, test.clients, test.keys) for test in of_kind(jobs, "walk")[4:6]]
 
     assert sizes() == [(3, 6, 16), (5, 10, 16)]
     assert sizes(replace(CLUSTER, fixed=("servers", "keys"))) == [(3, 6, 5)] * 2

@@ -73,7 +73,9 @@ class Scripted:
             row = replace(row, found_by=(cause.partition(":")[0],), key=KEYS.get(letter, ""))
         if sites:
             blamed = tuple(sites) * (letter in CAUSES)
-            plan = job.test.plan and replace(job.test.plan, aim=replace(job.test.plan.aim, only=blamed, blamed=blamed))
+            plan = job.test.plan
+            if plan and plan.aim:
+                plan = replace(plan, aim=replace(plan.aim, only=blamed, blamed=blamed))
             row = replace(row, sites=RunSites(tried=tuple(sites), blamed=blamed, has_sites=True), plan=plan)
         return [row]
 
@@ -220,7 +222,9 @@ def test_an_aimed_example_must_come_to_its_place(night: Nights) -> None:
     options = "compacting_store:system --world simulated"
 
     def fails_at(site: str) -> Script:
-        return lambda test: f"x {site}" if test.plan and test.plan.aim.only in ((), (site,)) else ". elsewhere"
+        return lambda test: (
+            f"x {site}" if test.plan and test.plan.aim and test.plan.aim.only in ((), (site,)) else ". elsewhere"
+        )
 
     night(lambda test: "x a" if test.plan else ".", 4, options)
     assert night(fails_at("a"), 1, options) == STILL
@@ -231,7 +235,7 @@ def test_an_aimed_example_must_come_to_its_place(night: Nights) -> None:
 
 def test_an_aimed_example_keeps_the_large_values_that_the_search_chose(night: Nights) -> None:
     def script(test: Test) -> str:
-        return "x a" if test.plan and test.plan.aim.enlarges_values and test.options else ". b"
+        return "x a" if test.plan and test.plan.aim and test.plan.aim.enlarges_values and test.options else ". b"
 
     assert night(script, 40, "etcd --world simulated") == NEW
     assert night(script, 1, "etcd --world simulated") == STILL
