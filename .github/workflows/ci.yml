@@ -36,7 +36,7 @@ jobs:
       fail-fast: false
       matrix:
         python: ["3.11"]
-        step: [sweeps, servers, containers, url, lowest]
+        step: [sweeps, servers, containers, file_systems, conda, url, lowest]
         include:
           - {python: "3.14", step: url}
     steps:
@@ -45,7 +45,7 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - uses: mamba-org/setup-micromamba@v2
-        if: contains(fromJSON('["servers", "containers", "lowest"]'), matrix.step)
+        if: contains(fromJSON('["servers", "containers", "conda", "lowest"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/long ${{ matrix.step }}

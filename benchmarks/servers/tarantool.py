@@ -8,7 +8,7 @@ import re
 from splitbrain import Database, Invocation, Site, Unknown, Value, external
 
 PROGRAM = """
-box.cfg{wal_mode = 'fsync'}
+box.cfg{wal_mode = 'fsync', feedback_enabled = false}
 set = box.schema.space.create('set', {if_not_exists = true})
 set:create_index('primary', {if_not_exists = true})
 require('console').listen(arg[1])

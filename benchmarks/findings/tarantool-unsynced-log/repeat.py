@@ -8,7 +8,7 @@ import sys
 
 from harness import Server, ext4, repeat, until
 
-START = "box.cfg{wal_mode = 'fsync'}"
+START = "box.cfg{wal_mode = 'fsync', feedback_enabled = false}"
 CREATE = "box.schema.space.create('test'):create_index('primary')"
 INSERT = "for i = 1, 10 do box.space.test:insert{i} end"
 COUNT = "io.write('rows: ', box.space.test:count(), '\\n') io.flush() require('fiber').sleep(600)"

@@ -218,11 +218,18 @@ def test_each_loss_is_real(loss: str, tmp_path: Path) -> None:
     [
         ("ext4", f"put('new', b'new'); rename('new', 'data'); {COMMITS}"),
         ("ext4", f"{REPLACE}; time.sleep({COMMIT / SECOND})"),
-        *((kind, f"unlink('data'); put('data', b'new'); time.sleep({WRITE_BACK / SECOND})") for kind in NAMINGS),
     ],
 )
 def test_what_is_said_to_be_kept_is_kept(kind: str, calls: str, tmp_path: Path) -> None:
     assert really_left(kind, calls, tmp_path)["data"] == b"new"
+
+
+@real
+@pytest.mark.parametrize("kind", NAMINGS)
+def test_linux_writes_back_in_time(kind: str, tmp_path: Path) -> None:
+    if int(Path("/proc/sys/vm/dirty_expire_centisecs").read_text()) > 3000:
+        pytest.skip("this machine writes back later than Linux does by default")
+    assert really_left(kind, f"put('new', b'new'); time.sleep({WRITE_BACK / SECOND})", tmp_path)["new"] == b"new"
 
 
 @real

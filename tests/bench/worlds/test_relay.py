@@ -111,6 +111,18 @@ def test_a_cut_keeps_back_data_and_handshakes_until_it_is_mended(pair: Pair) -> 
     assert pair.relay.take_counts() == {1: 1, 3: 1}
 
 
+@pytest.mark.parametrize(("mended", "echoed"), [(4, 4), (10, 14.1), (31, 52.5)])
+def test_after_a_long_cut_only_the_old_connection_waits_for_its_backoff(mended: int, echoed: float, pair: Pair) -> None:
+    other = f"_thread.start_new_thread(lambda: (at({mended + 1}), echo(dial()), say('new')), ())"
+    pair.start("client", f"{other}; at(0.5); end = dial(); at(1.5); echo(end); say('old'); at(99)")
+    pair.relay.backs_off = True
+    pair.run(1)
+    pair.relay.cut("client", "server", 0)
+    pair.run(mended)
+    pair.relay.mend("client", "server", 0)
+    assert dict(pair.run(60)) == {"old": echoed, "new": mended + 1}
+
+
 def test_data_behind_a_cut_is_lost_with_the_power_of_its_sender(pair: Pair) -> None:
     pair.start("client", "at(0.5); end = dial(); at(1.5); attempt('echoed', lambda: echo(end))")
     pair.run(1)

@@ -2,6 +2,7 @@
 
 import sys
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import pytest
@@ -13,7 +14,9 @@ from splitbrain.bench.campaign.running.job import Job
 from splitbrain.bench.campaign.running.plan import Plan
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.cli.simulator_hint import simulator_hint
+from splitbrain.bench.driving import replay_command
 from splitbrain.bench.inquiry import rerun
+from splitbrain.bench.workloads.maelstrom import G_SET
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer
@@ -244,3 +247,19 @@ def test_an_operation_may_time_out_while_its_worker_is_recalled(driver: str) -> 
     answered = [op for op in run("echoes:system", **SHORT | given).history if op.outcome == "ok"]
     assert all(op.output[0] == op.index for op in answered)
     assert len({op.process for op in answered}) > 4
+
+
+def test_a_test_of_an_own_server_keeps_the_date_on_which_it_was_made(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SPLITBRAIN_DATE", "2040-02-03")
+    test = Test("variants:plain", world="simulated")
+    assert "--date 2040-02-03" in replay_command.command(test)
+    assert "date='2040-02-03'" in repr(test)
+    others = Test("etcd", world="simulated"), Test("variants:plain", world="simulated", planner=4), Test("raft")
+    assert {each.date for each in others} == {"seeded"}
+    with pytest.raises(UsageError, match="date is '2040-02-30': give a day"):
+        Test("variants:plain", date="2040-02-30")
+
+
+def test_the_last_reads_of_a_growing_set_go_to_each_server() -> None:
+    final = G_SET.calls(Test("etcd", world="simulated", workload="g_set"), Random(1)).final
+    assert [(each.input, each.thread) for each in final] == [("n1", 0), ("n2", 1), ("n3", 2)]

@@ -62,6 +62,7 @@ def test_gdb_opens_the_core_of_a_stopped_replay(
     assert core["node"] == sentinel["node"] == "n1"
     assert Path(core["core"]).stat().st_size < 200 << 20
     said = output("gdb", "-nx", "-batch", "-ex", "thread apply all backtrace", core["program"], core["core"])
+    assert "<unavailable>" not in said, "gdb shows a thread that does not exist"
     assert " aeMain " in said
     assert " bioProcessBackgroundJobs " in said
     files = b"".join(path.read_bytes() for path in (Path(stopped["folder"]) / "data").rglob("*.aof"))

@@ -13,6 +13,7 @@ import pytest
 from traced import Host, needs_tracer
 
 from splitbrain.bench.inquiry.divergence import Observed, divergence
+from splitbrain.bench.worlds.processes.clients import openssl
 from splitbrain.bench.worlds.tracer import call_log
 from splitbrain.bench.worlds.tracer.changes import Naming
 from splitbrain.bench.worlds.tracer.disk import TracedDisk
@@ -193,3 +194,11 @@ def test_the_remedy_fits_the_machine(forbidden: str, file: str, text: str, advic
     os.makedirs((tmp_path / file).parent, exist_ok=True)
     (tmp_path / file).write_text(text)
     assert re.search(advice, remedy(f"this machine or container forbids {forbidden}", tmp_path))
+
+
+def test_a_worker_s_openssl_takes_its_numbers_from_the_kernel() -> None:
+    program = f"""
+import os, runpy, ssl
+module = runpy.run_path({openssl.__file__!r}); module["draw_from_kernel"]()
+os.urandom = bytes; print(ssl.RAND_bytes(2).hex())"""
+    assert subprocess.check_output([*PYTHON, program], text=True) == "0000\n"

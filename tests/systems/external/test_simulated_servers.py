@@ -91,3 +91,12 @@ def test_consul_finds_its_peers_by_name_and_gossips_about_a_partition(installed:
     assert "Suspect n2" not in log
     # Consul warns if only TCP gets through. That is right for a probe of n1 that began before the heal.
     assert not re.search(r"connect to n[23]\b.* but other probes failed", log)
+
+
+@pytest.mark.long
+def test_galera_forms_a_cluster_and_repeats_a_partition(installed: Installed) -> None:
+    installed("galera")
+    cut = Fault(family="partition", shape="isolate", on="n2", at="1s", lasts="6s")
+    first, second = (run("galera", schedule=[cut], time="8s", **SHORT | {"rate": 5}) for _ in range(2))
+    assert first, first.record.sentence
+    assert first.record.event_log == second.record.event_log
