@@ -80,7 +80,7 @@ def _for_database(test: Test, calls: Calls) -> Calls | None:
     asked = [name for name, group in groups.items() if not declared or declared[group].clients] or list(groups)[:1]
     if not system.fault_model.application:
         own = tuple(Request("read", input=name, thread=place) for place, name in enumerate(asked[: test.clients]))
-        return replace(calls, final=own) if test.rules.has_large_ids else None
+        return replace(calls, final=own) if test.rules.reads_each_server else None
     final = tuple(Request("read", input=name) for name in asked)
     return replace(calls, final=final, settle=max(SETTLE, system.fault_model.liveness or 0))
 
