@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from fnmatch import fnmatch
 from typing import TYPE_CHECKING
 
@@ -10,7 +11,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.models import NAMES, Model
 from splitbrain.checkers.models.operation_names import parse_names
-from splitbrain.errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
+from splitbrain.errors import ContractError, HistoryError, RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.initial import parse as parse_initial
 from splitbrain.histories.reading import require_effect
 from splitbrain.reports.words import printable, printable_json
@@ -74,7 +75,7 @@ def check_paths(
                 asked = Asked(_model_for(name, by_pattern), by, format, engine, names, *words, len(found) > 1, initial)
                 asked = replace(asked, level=usual)
                 again = _again(name, asked, models, level, workload)
-                with memory_reserve():
+                with memory_reserve(), _blaming(asked.own_model):
                     for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
                         codes[-1] = of_grade(checked.grade)
             except MemoryError:
@@ -100,6 +101,23 @@ def check_paths(
             raise
         echo("splitbrain: interrupted; the verdicts that were printed are final", err=True)
     return worst(codes)
+
+
+@contextmanager
+def _blaming(model: Model | None) -> Iterator[None]:
+    """Raises ContractError for an exception in the file of the user's model, which is no internal error."""
+    try:
+        yield
+    except (SplitbrainError, MemoryError):
+        raise
+    except Exception as error:
+        from traceback import extract_tb
+
+        file = getattr(getattr(model and model.step, "__code__", None), "co_filename", None)
+        lines = [frame.lineno for frame in extract_tb(error.__traceback__) if frame.filename == file]
+        if not lines:
+            raise
+        raise ContractError(f"the model raised {type(error).__name__}: {error} ({file}:{lines[-1]})") from error
 
 
 def _again(name: str, asked: Asked, models: Sequence[str], level: str | None, workload: str | None) -> list[str]:

@@ -150,6 +150,7 @@ def test_an_expiry_may_excuse_a_lock_that_is_granted_twice():
 
 PUT, GET = {"op": "put", "key": "k", "value": "a"}, {"op": "get", "key": "k", "result": "a"}
 CAS = {"op": "cas", "key": "k", "expected": "a", "value": "a"}
+REMOVE = {"op": "remove", "key": "k", "result": "a"}
 LOST = {"op": "get", "key": "k", "error": "timed out"}
 
 
@@ -157,6 +158,10 @@ LOST = {"op": "get", "key": "k", "error": "timed out"}
     ("records", "grade"),
     [
         ([PUT, PUT], "vacuous"),
+        ([PUT, GET, REMOVE, REMOVE | {"result": None}], "valid"),
+        ([PUT, GET, REMOVE, REMOVE], "unknown"),
+        ([PUT, GET, REMOVE | {"result": "DELETED"}], "valid"),
+        ([PUT, GET, *[REMOVE | {"result": "DELETED"}] * 2], "unknown"),
         ([PUT, CAS | {"succeeded": True}, CAS | {"expected": "b", "value": "c"}, GET, LOST], "valid"),
         ([PUT, CAS | {"succeeded": True}, CAS, GET, LOST], "unknown"),
         ([PUT, CAS | {"succeeded": True}, CAS | {"succeeded": False}, GET, LOST], "unknown"),

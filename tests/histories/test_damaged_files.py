@@ -29,5 +29,6 @@ def test_verdicts_on_damaged_files() -> None:
     """`python tests/helpers/fuzz.py 10000 1` is the long run of this."""
     found = [grade for grade, _ in verdicts(400, seed=1)]
     assert found.count("refused") > 100
-    assert found.count("valid") > 20
+    assert found.count("valid") + found.count("vacuous") > 20  # some samples have only writes
+    assert found.count("valid") > 10
     assert found.count("invalid") > 20

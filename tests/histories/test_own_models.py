@@ -148,12 +148,15 @@ def test_the_command_loads_a_model_from_a_module(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
     source = "import splitbrain\nTWO = splitbrain.Model('two', {'push'}, 0, lambda n, _: [(n < 2, n + 1)])"
+    source += "\nBAD = splitbrain.Model('bad', {'push'}, 0, lambda n, _: 1 / n)"
     (tmp_path / "two_places.py").write_text(source)
     for last, code in ((False, 0), (True, 1)):
         (tmp_path / "h.json").write_text(json.dumps(pushes(True, True, last)))
         assert run(["check", "h.json", "--model", "two_places:TWO"]) == code
     assert run(["check", "h.json", "--model", "two_places:TOO"]) == 254
     assert "did you mean two_places:TWO?" in capsys.readouterr().err
+    assert run(["check", "h.json", "--model", "two_places:BAD"]) == 254
+    assert "two_places.py:3" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("engine", ["search", "porcupine"])

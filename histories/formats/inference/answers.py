@@ -229,7 +229,7 @@ def _unused_arguments(survey: Survey, f: str) -> None:
     found = {
         given for given, *others in rows if not is_blank(given) and type(given) is not tuple and given not in others
     }
-    if len(found) > 1:
+    if len(found) > 1 or (survey.names[f] == "delete" and any(found - survey.placeholders)):
         choices = {"nothing that matters": field_option("input", *draft.having("input"))}
         draft.ask(f"what the input of {f} is", choices, UNUSED_ARGUMENT)
 

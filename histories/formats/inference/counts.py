@@ -23,11 +23,15 @@ def counts_in_answers(survey: Survey, f: str) -> None:
     if kind not in _COUNTED or (survey.is_sum(f) and stems(f)[0] not in _OF_REDIS):
         return
     given = draft.given_meaning(f, ALL, anywhere=False)
+    subject, key = f"what the answers of {f} tell", ("answers", f"{word(f)}:{ALL}")
     numbers = {each for each in survey.said[f] if isinstance(each, int)}
     if given is None and _may_count(survey, f, numbers) and not any(draft.given_meaning(f, word(n)) for n in numbers):
-        subject, key = f"what the answers of {f} tell", ("answers", f"{word(f)}:{ALL}")
         choices = {"only that it was done": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
         draft.questions[subject], given = Question(subject, choices, only_adds=True), "ok"
+    elif given is None and kind == "delete" and survey.said[f] == {"DELETED"}:  # memcached has another word otherwise
+        said = ("answers", f"{word(f)}:DELETED")
+        choices = {"only that it was done": {key: "ok"}, _COUNTED[kind]: {key: COUNT, said: "1"}}
+        draft.questions[subject] = Question(subject, choices, only_adds=True)
     if given in ("ok", COUNT):
         draft.answers.setdefault(f, {})[ALL] = given
         if given == COUNT or stems(f)[0] in _OF_REDIS or kind in ("append", "delete"):
@@ -46,11 +50,8 @@ def _may_count(survey: Survey, f: str, numbers: set[int]) -> bool:
         return False  # they repeat the inputs
     if kind == "add":
         return numbers <= {0, 1} and (1 in numbers or types(numbers) == {bool})
-    if (
-        kind in ("put", "write")
-        or bool in types(numbers)
-        or (kind == "append" and not survey.has_lists and survey.are_numbers)
-    ):
+    may_be_text = kind == "append" and not survey.has_lists and survey.are_numbers  # a table makes a number of digits
+    if kind in ("put", "write") or bool in types(numbers) or may_be_text:
         return False
     lengths = [each for each in numbers if each > 0 and (kind == "append" or each <= len(survey.columns))]
     return 2 * len(lengths) >= len(numbers)
@@ -63,8 +64,6 @@ def _may_count_deleted(survey: Survey, f: str, numbers: set[int]) -> bool:
         return False
     confirmations = {repr(each) for name in survey.named(WRITING - {"create", "append"}) for each in survey.said[name]}
     are_telling = numbers <= {0, 1} and 1 in numbers and not confirmations.issuperset(map(repr, numbers))
-    return (
-        are_telling
-        or (stems(f)[0] in _OF_REDIS and types(numbers) == {int} and "0" not in confirmations)
-        or stems(f)[0] == "hdel"
-    )
+    is_of_redis = stems(f)[0] in _OF_REDIS and types(numbers) == {int}
+    has_placeholders = "0" in confirmations and stems(f)[0] != "hdel"  # Go answers 0 to everything
+    return are_telling or (is_of_redis and not has_placeholders)

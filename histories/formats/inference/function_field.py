@@ -18,7 +18,8 @@ def infer_function_field(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> 
     candidates = [_Candidate(draft, field, columns[field]) for field in draft.free(columns)]
     fitting = [each for each in candidates if any_holds(RULES, each) and not any_holds(EXCLUDING_RULES, each)]
     if own := {*draft.options.get(OWN_MODEL, "").splitlines()}:
-        fitting = [each for each in candidates if each.said and each.said <= own] or fitting
+        of_model = [each for each in candidates if each.said and each.said <= own]
+        fitting = [each for each in of_model if each.rank is not None] or fitting or of_model
     for candidate in sorted(fitting, key=_Candidate.doubtfulness):
         field, best = candidate.field, next(iter(draft.having("f")), candidate.field)
         is_nested = f"{field}.".startswith(f"{best}.") or best.startswith(f"{field}.")  # `op.op` is in `op`

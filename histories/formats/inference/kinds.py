@@ -59,7 +59,7 @@ COMPANY_RULES: Final = (_pop, _take, _beside_dequeue, _insert)
 
 def _told(survey: Survey, f: str) -> set[Any]:
     """The answers of a change that may be values of the object: no truths, and no known words."""
-    if survey.has_lists or survey.names[f] not in ("write", "put", "cas", "inc", "add"):
+    if survey.has_lists or survey.names[f] not in ("write", "put", "delete", "cas", "inc", "add"):
         return set()
     return {each for each in survey.said[f] - {None} if type(each) is not bool and not known_text(each)}
 
@@ -90,6 +90,22 @@ def _write_that_answers_written_values(survey: Survey, f: str) -> Meanings:
     return [kind, "exchange"] if are_values else [kind]
 
 
+def _previous_value_as_in_java(survey: Survey, f: str) -> Meanings:
+    """`remove → 5`, or `put → null` beside `put → 5`, may tell the old value. Such a delete exchanges it for null."""
+    kind = survey.names[f]
+    told = _told(survey, f) - {0, 1} if kind in ("write", "put", "delete") else set()
+    if (
+        not told
+        or not types(told) <= types(survey.written)
+        or not survey.kinds <= {"read", "get", "write", "put", "delete", "cas"}
+    ):
+        return None
+    if kind != "delete":
+        return [kind, "exchange"] if None in survey.said[f] and (told & survey.written or survey.are_numbers) else None
+    may_be_values = f.lower() == "remove" or 2 * len(told & survey.written) > len(told)
+    return [kind, "exchange"] if may_be_values and survey.inputs(f) == {None} else None
+
+
 def _cas_of_bits(survey: Survey, f: str) -> Meanings:
     """`cas [0, 1] → 0` is a refusal or the old value, where the register holds 0 and 1."""
     if survey.names[f] != "cas" or 0 not in (told := _told(survey, f)):
@@ -111,6 +127,7 @@ ANSWER_RULES: Final = (
     _exchange_that_answers_truths,
     _sum_before_the_addition,
     _write_that_answers_written_values,
+    _previous_value_as_in_java,
     _cas_of_bits,
     _cas_that_answers_values,
 )

@@ -52,6 +52,7 @@ def require_readable_times(draft: Draft, table: Table) -> None:
 
     Events have the order of their lines, and a single clock orders nothing. These only get a warning.
     """
+    _refuse_days(draft, table)
     found = draft.having("time") if draft.invocations else draft.having("call", "return", "duration")[1:]
     names = [each for each in draft.free(table.raw) if suggested(each) and suggested(each).keys() <= _TIMES]
     for field in () if found else names:
@@ -62,6 +63,20 @@ def require_readable_times(draft: Draft, table: Table) -> None:
                 raise table.blame(row, f"{why}: {_WRITE_TIMES}, or say --fields none={field}")
             table.source.warnings.append(f"{why}, so the lines give the order")
             break
+
+
+def _refuse_days(draft: Draft, table: Table) -> None:
+    """A spreadsheet saves a date as days, such as 46085.41667. As seconds, all operations would seem to overlap."""
+    clocks, durations = draft.having("call", "return"), table.first(draft.having("duration"))[:SAMPLE]
+    if len(clocks) != 1 or draft.is_given("call") or draft.is_given("return") or normal(clocks[0])[1]:
+        return
+    days = table.column(clocks[0])[:SAMPLE]
+    if len(days) > 2 and all(type(each) is float and 40_000 < each < 60_000 for each in days):
+        unit = UNITS[draft.units.get("duration", "ns")] / UNITS["s"]
+        if max(days) - min(days) < unit * max((each for each in durations if type(each) in (int, float)), default=0):
+            option = f"{'call' if draft.having('call') else 'return'}={clocks[0]}:s"
+            advice = f"write dates as in 2024-05-31T12:00:00.5Z, or say --fields {option} if these are seconds"
+            raise table.blame(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")
 
 
 def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:

@@ -27,7 +27,7 @@ def one_type(values: Collection[Value], kind: str | None = None) -> Callable[[Va
     SQL compares '1' and 1.0 with 1, and some drivers give every value as a text.
     """
     types = {type(each) for each in values if each != NULL}
-    if kind == NUMBER and str in types:
+    if str in types and (kind == NUMBER or any(type(each) is str and each.startswith("Decimal('") for each in values)):
         return as_decimal
     types |= {bool} if kind == TRUTH and str in types else set()
     if len(types) <= 1 and float not in types:
@@ -39,7 +39,7 @@ def as_number(value: Value) -> Value:
     """The number that a text spells, and an integer if it is whole. Any other value stays."""
     if isinstance(value, str) and re.fullmatch(r"-?(?:0|[1-9][0-9]{0,39})(?:\.[0-9]{1,40})?", value):
         whole, _, fraction = value.partition(".")
-        return float(value) if fraction.strip("0") else int(whole)
+        return as_number(float(value)) if fraction.strip("0") else int(whole)
     return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
@@ -47,6 +47,30 @@ def as_decimal(value: Value) -> Value:
     """The same as `as_number`, also for `1E+2`, `007` and `Decimal('1.50')`."""
     found = re.fullmatch(_DECIMAL, value) if isinstance(value, str) else None
     return as_number(f"{Decimal(found[1]):f}" if found else value)
+
+
+def require_digits(column: str, values: Collection[Value]) -> None:
+    """Raises HistoryError for two decimals that differ only in digits which a float does not have."""
+    texts = {*map(str, values)} if any(type(each) is str and len(each) > 15 for each in values) else ()
+    exact = {Decimal(found[1]) for each in texts if (found := re.fullmatch(_DECIMAL, each))}
+    if len({as_number(f"{each:f}") for each in exact}) < len(exact):
+        raise HistoryError(f"numbers in the column {column} differ only after 15 digits: use fewer, or whole numbers")
+
+
+def is_mixed(kind: str | None, given: Collection[Value], returned: Collection[Value], *, is_ordered: bool) -> bool:
+    """Whether a column has values of another type than it declares, so that engines compare them differently.
+
+    SQLite holds that '10' < 9 in a column of texts, and keeps a 2 or the text 'true' in one of truths.
+    """
+    if kind == TRUTH:
+        has_texts = any(type(each) is str and each.isalpha() for each in {*given} & {*returned})
+        return any(type(each) is int and each not in (0, 1) for each in given) or (
+            has_texts and bool in map(type, given)
+        )
+    if kind != TEXT or {int, float}.isdisjoint(map(type, (*given, *returned))):
+        return False
+    has_numbers = not {int, float}.isdisjoint(map(type, given))
+    return (is_ordered and has_numbers) or any(as_decimal(each) != as_number(each) for each in {*given} - {*returned})
 
 
 def undeclared_kind(column: str, given: Collection[Value], returned: Collection[Value]) -> str | None:
@@ -89,7 +113,7 @@ def stored_forms(value: Value) -> tuple[Value, ...]:
     """The loose forms that a written value may have in a result. A fraction may be rounded to a whole number."""
     if isinstance(value, float) and math.isfinite(value):
         return loosely(value), math.floor(value), math.ceil(value)
-    return (loosely(value),)
+    return (loosely(value), loosely(NULL)) if value == "null" else (loosely(value),)  # drivers decode JSON
 
 
 def ascends(cells: Sequence[Any]) -> bool:

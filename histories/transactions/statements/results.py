@@ -1,5 +1,6 @@
 """Reads the result of a statement of SQL. A driver gives a list of rows, one row, or one value."""
 
+import re
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Final
@@ -13,10 +14,12 @@ from .column_types import (
     OTHER,
     as_number,
     ascends,
+    is_mixed,
     is_printed_object,
     is_structured,
     loosely,
     one_type,
+    require_digits,
     stored_forms,
     undeclared_kind,
 )
@@ -67,7 +70,11 @@ def unify_types(executions: Sequence[Execution]) -> None:
     defaults = dict(executions[0].table.defaults)
     for name in columns:
         kind = executions[0].table.types.get(name) or undeclared_kind(name, given[name], returned[name])
+        is_ordered = any(re.search(" [<>]=? ", query.where.tests.get(name, "")) for query in groups)
+        if is_mixed(kind, given[name], returned[name], is_ordered=is_ordered):
+            raise HistoryError(f"engines differ on how they compare the values in the column {name}: keep to its type")
         if typed := one_type([*returned[name], *given[name], defaults.get(name, NULL)], kind):
+            require_digits(name, [*returned[name], *given[name]])
             for row in (each for each in (*rows, defaults) if name in each):
                 row[name] = typed(row[name])
             for group, place, _ in (each for each in places if each[2] == name):

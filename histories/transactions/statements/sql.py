@@ -8,6 +8,7 @@ statements, and therefore does not load the parser.
 
 import re
 from collections.abc import Iterator
+from decimal import Decimal
 from functools import lru_cache
 from itertools import count
 from typing import Any, Final
@@ -95,7 +96,9 @@ def _kind_of_shape(shape: str) -> str | None:
 def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:
     places, is_format = count(), any(token[0] == "%" for token in tokens)
     for token in tokens:
-        if token[0] not in "?$%:@":
+        if token[0].isdecimal() and "." in token and Decimal(token) != Decimal(repr(float(token))):
+            yield f"Decimal('{token}')"  # it keeps its digits until the type of its column is settled
+        elif token[0] not in "?$%:@":
             yield constant_of(token.replace("%%", "%") if is_format else token)
         else:
             name = "" if token == "%s" else token[2:-2] if token[0] == "%" else token[1:]

@@ -19,7 +19,7 @@ from .answers import Answer, Answers, decoded
 from .calls import first_field
 from .change_steps import UNEVEN_BATCH, Changes
 from .collations import has_collation, require_exact_comparisons
-from .column_types import as_number
+from .column_types import as_decimal
 from .escapes import undo_escapes
 from .execution import Execution
 from .fields import is_select_without_table
@@ -103,7 +103,7 @@ def _executions(statement: Statement, query: Query, tokens: list[str], given: An
 def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
     constants = sql.constants_of(tokens, parameters)
     for place in query.negated:
-        if not isinstance(number := as_number(constants[place]), int | float):
+        if not isinstance(number := as_decimal(constants[place]), int | float):
             raise HistoryError(f"{literal_of(number)} has a minus before it, but is no number")
         constants[place] = -number
     if NULL in constants and any(constants[place] == NULL for place in query.where.compared):

@@ -42,6 +42,7 @@ def check(tmp_path, capsys):
     [
         ("numeric(10, 2)", "'100'", "100.00", "'7.5'"),
         ("numeric(10, 2)", "'1E+2'", "100.00", "'7.5'"),
+        ("numeric", "1.000000000000000001", "1.000000000000000001", "2"),
         ("", "'100'", "100.00", "'7.5'"),
         ("text", "'1.10'", "1.10", "'1.1'"),
         ("boolean", "'yes'", True, "'off'"),
@@ -69,6 +70,10 @@ def test_a_value_is_found_in_the_spelling_of_the_engine(column, written, read, o
         ("jsonb", "'{}'", {"a": 1}),
         ("interval", "'1 hour'", "1:00:00"),
         ("interval", "'1 hour'", 3600),
+        ("jsonb", "'null'", None),
+        ("boolean", "2", 2),
+        ("string", "'007'", 7),
+        ("numeric", "1.500000000000000001", "1.500000000000000002"),
         ("numeric", "2.7::int", "3"),
     ],
 )
@@ -124,6 +129,11 @@ def test_refusals(log, reason, check):
 def test_times_that_cannot_be_read_give_no_weaker_check(field, reason, check):
     log = (each | {field: f"4 Mar 2026 10:00:0{i}", "duration_ms": 2.5} for i, each in enumerate([*SETUP, select(10)]))
     assert reason in check("\n".join(map(json.dumps, log)))
+
+
+def test_the_days_of_a_spreadsheet_are_not_taken_for_seconds(check):
+    log = (each | {"start": 46085.4 + i / 86400, "duration_ms": 2.5} for i, each in enumerate([*SETUP, select(10)]))
+    assert "may count days" in check("\n".join(map(json.dumps, log)))
 
 
 def test_dictionaries_of_python(check, tmp_path):
