@@ -13,7 +13,7 @@ class Loss(Struct, frozen=True, gc=False):
     age: int | None = None
     """The nanoseconds from the oldest lost change to the fault, if that is known."""
     ext4_keeps: bool = False
-    """Whether ext4 with its default options is known to prevent this loss. Other file systems do not."""
+    """Whether ext4 with its default options has a rule against this loss. Other file systems do not."""
 
     def __str__(self) -> str:
         return f"{self.server}/{self.path}" + (f" ({self.what})" if self.what else "")

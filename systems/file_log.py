@@ -86,9 +86,9 @@ class FileLog:
         self._unsynced[file].add(key)
         return key
 
-    def name(self, *entries: Entry) -> str:
-        """These names change together, as in a rename. Returns the key of this change."""
-        needs = tuple(sorted({key for key in self._earlier(entries) if key in self._needs}))
+    def name(self, *entries: Entry, after: str = "") -> str:
+        """These names change together, as in a rename, and not before the change `after`. Returns the new key."""
+        needs = tuple(sorted({key for key in (*self._earlier(entries), after) if key in self._needs}))
         names = Names(entries, needs)
         key = self._put("names", names)
         self.tree.apply(names)

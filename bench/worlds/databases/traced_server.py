@@ -29,6 +29,7 @@ T = TypeVar("T")
 
 PATIENCE: Final = 120.0
 """Virtual seconds that the adapter has to make the server's files, or its commands."""
+ONLY_IPV6: Final = "Clients come by IPv4, and a socket at `::` with IPV6_V6ONLY is reached only at ::1"
 AFTER_ZEROS: Final = (
     "did not start after a power failure had left zeros at the end of a file, as ext4 does; if it need not survive "
     "that, give it `Tolerance(zeros=False)`, or in a compose file `x-splitbrain: {zeros: false}`"
@@ -111,7 +112,9 @@ class TracedServer(Server):
         return self.machine.listens_at()
 
     def hints(self) -> list[str]:
-        return [*filter(None, [misplaced(self.commands, self._directory), *self._simulation.remarks])]
+        places = self.listens_at()
+        only_six = ONLY_IPV6 if places and all(place.startswith("[::1]") for place in places) else ""
+        return [*filter(None, [misplaced(self.commands, self._directory), only_six, *self._simulation.remarks])]
 
     def drift(self, gain: int) -> None:
         self.machine.drift(gain)

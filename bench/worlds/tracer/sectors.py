@@ -5,8 +5,9 @@ The writes are split into pieces, each within one sector. The pieces that surviv
 1. A sector is written whole, from the page cache. So a piece brings with it the earlier pieces of its sector.
 2. The size of a file goes through its changes in their order, and covers only bytes that were written.
    With `holes`, it may cover bytes that were not, and these are zeros.
-   Without, it may do so only within the file's last block (`with_zeros`).
+   Without, it may do so only at the file's end (`with_zeros`).
 3. A piece needs its place in the file. It is lost with an earlier append or truncation that has changed this place.
+   Only the block in which a truncation ends is written in place all the same (`in_cut_block`).
 
 For example, a file of 1,024 bytes is overwritten with 2,048. Then each of its two old sectors may be old or new, and
 it may have none of the two further sectors, the first, or both.
@@ -29,6 +30,8 @@ ANY_SIZE: Final = sys.maxsize
 GRAINS: Final = (SECTOR, PAGE, ANY_SIZE)
 """The parts of a write that survive or are lost together. With sectors alone, a long write would never stay whole."""
 DRAWS: Final = 64
+NEW_BLOCKS: Final = 1 / 4
+"""The share of the zeros after an append that may reach into new blocks."""
 
 
 class Piece(NamedTuple):
@@ -82,15 +85,40 @@ def with_zeros(size: int, pieces: Sequence[Piece], kept: Sequence[Piece], random
     """The places of the zeros that may follow the surviving pieces of a file with this durable size.
 
     If an append begins in a block that the file has already, ext4 puts the new size into its journal at once, and
-    writes the data later. So `old` and an unsynced `+more` can leave `old` and five zeros.
+    writes the data later. So `old` and an unsynced `+more` can leave `old` and five zeros. For a new block it
+    does so only while the data is on its way to the disk, which is much rarer.
     """
-    resized = [piece for piece in kept if piece.resizes]
-    start = resized[-1].end if resized else size
-    end_of_block = start + -start % PAGE
-    lost = [piece for piece in pieces if piece.resizes][len(resized) :]
-    appends = takewhile(lambda piece: piece.write.data and piece.end <= end_of_block, lost)
+    start, lost = _lost_sizes(size, pieces, kept)
+    reach = ANY_SIZE if random.random() < NEW_BLOCKS else start + -start % PAGE
+    appends = takewhile(lambda piece: piece.write.data and piece.end <= reach, lost)
     ends = {piece.change: piece.end for piece in appends}
     return range(start, random.choice([*ends.values()] or [start]))
+
+
+def in_cut_block(size: int, pieces: Sequence[Piece], kept: Sequence[Piece], random: Random) -> list[Write]:
+    """The writes that may reach the block in which a lost truncation ends: its zeros, and then some later data.
+
+    So on XFS, `abcdef` that is cut to `ab` and gets an `X` can be `abX` and three zeros.
+    """
+    size, lost = _lost_sizes(size, pieces, kept)
+    if not lost or lost[0].end >= size:
+        return []
+    cut = lost[0]
+    start, end = cut.end, min(size, cut.end + -cut.end % PAGE)
+    later = [
+        each for each in pieces if each.change > cut.change and each.write.data and start <= each.write.start < end
+    ]
+    last = random.choice([cut, *later]).change
+    data = (
+        each.write._replace(data=each.write.data[: end - each.write.start]) for each in later if each.change <= last
+    )
+    return [Write(cut.write.file, start, bytes(end - start), ANY_SIZE), *data]
+
+
+def _lost_sizes(size: int, pieces: Sequence[Piece], kept: Sequence[Piece]) -> tuple[int, list[Piece]]:
+    """The size that a file has with the surviving pieces, and the changes of it that are lost."""
+    resized = [piece for piece in kept if piece.resizes]
+    return resized[-1].end if resized else size, [piece for piece in pieces if piece.resizes][len(resized) :]
 
 
 def _chosen(pieces: Sequence[Piece], grain: int, random: Random) -> list[bool]:

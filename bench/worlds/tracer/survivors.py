@@ -17,7 +17,7 @@ from splitbrain.systems.file_tree import Entry, Tree
 from splitbrain.systems.storage import Disk, NodeStorage
 
 from .changes import Change, Naming, Overwrite, Relink, Sync
-from .sectors import Piece, pieces_of, some_of, with_zeros
+from .sectors import Piece, in_cut_block, pieces_of, some_of, with_zeros
 
 NO_DATA: Final = 4
 """One in so many power failures keeps no unsynced data at all."""
@@ -26,7 +26,7 @@ ONLY_NAMES: Final = 4
 HOLES: Final = 1 / 2
 """The share of power failures in which sizes overtake data anywhere, on a disk that reorders."""
 ZEROS: Final = 1 / 2
-"""The share of files whose size overtakes their data within their last block, where it can."""
+"""The share of files that get zeros from a lost append or truncation."""
 
 
 class LostData(NamedTuple):
@@ -70,7 +70,7 @@ class Unsynced:
         `is_former` draws names and sectors as earlier releases did.
         """
         reorders = self.naming == Naming.FILE
-        names = self._model({})
+        names = self._model({}, splits_moves=reorders and not is_former)
         count = (0, names.unsynced, random.randint(0, names.unsynced))[turn % 3]
         kept_names = [place < count for place in range(names.unsynced)]
         if reorders and not is_former:
@@ -84,8 +84,11 @@ class Unsynced:
         writes, lost = [], {}
         for file, (size, pieces) in files.items():
             own = kept_of.get(file, [])
-            zeros = with_zeros(size, pieces, own, random) if random.random() < ZEROS and leaves_zeros else range(0)
             writes += [piece.write for piece in own]
+            zeros = range(0)
+            if random.random() < ZEROS and leaves_zeros:
+                writes += in_cut_block(size, pieces, own, random)
+                zeros = with_zeros(size, pieces, own, random)
             if zeros:
                 writes.append(Write(file, zeros.stop, b"", zeros.stop))
             if own != pieces:
@@ -107,8 +110,11 @@ class Unsynced:
         renames = {each.number for each in relinks if each.after}
         return {each.before for each in relinks if each.number not in renames and not each.was_directory}
 
-    def _model(self, written: Mapping[int, Write]) -> Disk:
-        """A disk of the model that has the durable names, and then the changes of names and these writes."""
+    def _model(self, written: Mapping[int, Write], *, splits_moves: bool = False) -> Disk:
+        """A disk of the model that has the durable names, and then the changes of names and these writes.
+
+        With `splits_moves`, a file that moves to another directory may stay in the old one too, as on Btrfs.
+        """
         disk = Disk()
         log = _log_of(disk)
         log.name(*self.durable.entries())
@@ -119,7 +125,13 @@ class Unsynced:
             change, *others = group
             if isinstance(change, Relink):
                 relinks = [each for each in (change, *others) if isinstance(each, Relink)]
-                log.name(*(Entry(it.directory, it.name, it.after, self.durable.kind_of(it.after)) for it in relinks))
+                entries = [Entry(it.directory, it.name, it.after, self.durable.kind_of(it.after)) for it in relinks]
+                is_move = change.directory != relinks[-1].directory and not change.after and not change.was_directory
+                if splits_moves and is_move:
+                    source, target = entries
+                    log.name(source, after=log.name(target))
+                else:
+                    log.name(*entries)
             elif isinstance(change, Sync) and change.inode not in forgotten:
                 disk.finish(disk.mark(log.to_sync(change.inode, with_path=self.naming == Naming.FILE)))
             elif number in written:

@@ -75,6 +75,8 @@ LOSSES = {
         "wal",
         b"." * 8192 + b"b",
     ),
+    "a truncation's zeros without its size": ("xfs", "truncate('data', 1); write_back('data', 0)", "data", b"o\0\0"),
+    "half a move": ("btrfs", "rename('data', 'd/new'); sync('d')", "data", b"old"),
     "half an append": (
         "xfs",
         f"put('d/log', b'a' * 200); write_back('d/log', 0); {COMMITS}",

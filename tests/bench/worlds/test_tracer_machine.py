@@ -151,10 +151,13 @@ for power in range(22):
     began = time.perf_counter_ns(); sum(range(2**power))
     if time.perf_counter_ns() - began > 1000: print("measured"); break
 """
+LIMITED = "import resource; resource.setrlimit(resource.RLIMIT_AS, (400 << 20,) * 2); print(len(bytes(1 << 20)))"
 PROFILING = "import signal; signal.setitimer(signal.ITIMER_PROF, 30); print(round(signal.setitimer(2, 0)[0]))"
 
 
-@pytest.mark.parametrize("program", [SEMAPHORES, CALIBRATION, f"print(){CALIBRATION}", PROFILING], ids=range(4))
+@pytest.mark.parametrize(
+    "program", [SEMAPHORES, CALIBRATION, f"print(){CALIBRATION}", PROFILING, LIMITED], ids=range(5)
+)
 def test_a_habit_works_as_on_linux(program: str, server: Server) -> None:
     assert server.run(*PYTHON, program) == subprocess.check_output([*PYTHON, program], text=True)
     assert server.simulation.remarks == []

@@ -9,8 +9,11 @@ namespace tracer {
 
 inline std::set<Inode> logs;
 
-// The bytes of the largest file that was written to, and its machine. It may have no name, or be anywhere.
-inline std::pair<Word, std::string> largest_written;
+// The largest file that was written to. It may be anywhere, or have lost its name.
+inline struct LargestFile {
+    Word bytes = 0;
+    std::string writer, path;
+} largest_written;
 
 inline bool is_in_own_folder(uint32_t host, dev_t device) {
     auto has_it = [&](const Descriptor& folder) {

@@ -109,7 +109,7 @@ private:
     void limit_files() const {
         for (auto& [number, disk] : disks)
             files_.require(bytes_below(disk.directory), owner_of(disk) + " has written", "of files");
-        files_.require(largest_written.first, largest_written.second + " has written", "to one file");
+        files_.require(largest_written.bytes, largest_written.writer + " has written", "to " + largest_written.path);
     }
 
     // Pages that processes share are first counted for each of them, because that is much quicker.

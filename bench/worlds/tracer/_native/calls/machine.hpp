@@ -55,6 +55,15 @@ inline void on_open_files_limit(Thread& thread) {
     answer(thread, 0);
 }
 
+// The tracer reserves gigabytes of addresses in each program, so a limit on these would refuse its first allocation.
+// It is accepted, and has no effect.
+inline void on_limit(Thread& thread) {
+    bool is_prlimit = thread.call() == SYS_prlimit64;
+    if (int(thread.argument(is_prlimit)) == RLIMIT_NOFILE) return on_open_files_limit(thread);
+    if (is_prlimit) execute(thread, SYS_prlimit64, {{2, 0}});
+    if (thread.call() == SYS_setrlimit) answer(thread, 0);
+}
+
 inline void on_times(Thread& thread) {
     store(thread, thread.argument(0), tms{});
     answer(thread, shown_by(CLOCK_MONOTONIC) / clock_tick);
