@@ -33,7 +33,7 @@ class AimedRun(SearchRun):
             if weighed.outcome == "failure":
                 self._seconds.see(weighed.careful)
             elif weighed.outcome == "excused":
-                self._excuse(risk, weighed.shown_by.record.sentence, self._shown(weighed.shown_by))
+                self._excuse(risk, result.record.sentence, self._shown(weighed.shown_by))
             elif weighed.outcome == "unknown":
                 doubted = self._doubted(risk, result, weighed.shown_by)
             result = weighed.shown_by if weighed.outcome == "failure" else weighed.careful

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from splitbrain.nemesis.aiming.tuning import LEAST_OPERATIONS, OTHER_SEEDS
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.plan import Aim, Move
-from splitbrain.reports.failure import fails_alike, failure_of
+from splitbrain.reports.failure import Failure, fails_alike, failure_of, failures_of, inner_failures
 from splitbrain.systems.large_values import OPTION
 
 from ..definition.test import Test
@@ -61,10 +61,10 @@ def weigh(result: RunResult, risk: Risk, run: Run) -> Weighed:
     if fails_alike(result, careful):
         return Weighed("failure", careful, careful)
     alone = run(risk.alone(result))
-    if failure.resembles(failure_of(alone)):
+    if any(map(failure.resembles, _all_failures(alone))):
         is_excused = risk.excuses_answers or failure.kind != "answer"
         return Weighed("excused" if is_excused else "unknown", alone, careful)
-    if not alone.found_by and not risk.may_be_limit(result, alone, run):
+    if not _all_failures(alone) and not risk.may_be_limit(result, alone, run):
         return Weighed("failure", result, careful)
     for _ in range(OTHER_SEEDS):
         if not careful.found_by:
@@ -94,6 +94,12 @@ def with_aim(test: Test, **changes: object) -> Test:
     return replace(test, plan=replace(test.plan, aim=replace(aim_of(test), **changes)))
 
 
+def _all_failures(control: RunResult) -> list[Failure]:
+    """A run that has only skipped time excuses its own crashes. In a control, they count too."""
+    crashes = [replace(each, excuse="") for each in control.record.crashes]
+    return [*failures_of(control), *inner_failures(crashes, ())]
+
+
 # Skipped time
 
 
@@ -115,9 +121,9 @@ def _may_be_deadline(result: RunResult, alone: RunResult, run: Run) -> bool:
     """A deadline does not depend on the step at which a server was stopped. So plain restarts would show it too."""
     if not any(each.place for each in faults_before_failure(result)):
         return True
-    moves = aim_of(result.test).moves
-    restart: tuple[Move, ...] = ("idle", "restart" if "restart" in moves else "blackout")
-    return bool(run(_only_moves(result.test, (*restart * _skips(result), *moves))).found_by)
+    restart: tuple[Move, ...] = ("oversleep",)
+    moves = (*restart * _skips(result), *aim_of(result.test).moves)
+    return bool(run(_only_moves(result.test, moves)).found_by)
 
 
 def _only_moves(test: Test, moves: tuple[Move, ...]) -> Test:

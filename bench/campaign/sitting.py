@@ -17,6 +17,7 @@ from splitbrain.reports.words import printable
 from splitbrain.support.interrupts import PRESSES
 
 from ..directories.directory import place
+from ..worlds.choice import kind_of_test
 from .counting.examples import Keeping, put_in_place, remove_others
 from .remembering.night import Night
 from .remembering.repeats import RepeatJobs
@@ -25,7 +26,7 @@ from .running.job import OUT_OF_TIME, Job
 from .running.loop import Executor, work_off
 from .running.row import Repeat, Row
 from .running.search_jobs import SearchJobs
-from .running.store import REPEATS, Store, read_rows
+from .running.store import HELD, REPEATS, Store, held_place, read_rows
 from .showing import words
 
 LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
@@ -113,6 +114,7 @@ class Sitting:
                 if self._keeping.examples:
                     self._repeat(executor, self._repeats.measurements, self._left())
                     self._keep_examples(executor)
+                rmtree(self._night.directory / HELD, ignore_errors=True)
         except KeyboardInterrupt:
             self._count_unfinished()
             return True
@@ -138,7 +140,8 @@ class Sitting:
     def _placed(self, job: Job) -> Job:
         """In real time nothing happens twice: such a test is kept while it runs."""
         if not job.alone:
-            return job
+            is_held = kind_of_test(job.test).costly and job.number >= 0
+            return replace(job, held_in=str(held_place(self._night.directory, job.number))) if is_held else job
         directory = place(self._night.directory.parent, self._night.directory.name, job.test)
         return replace(job, directory=str(directory))
 
@@ -183,6 +186,8 @@ class Sitting:
         self._done.add(row.number)
         self._search.tell(row)
         self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
+        if not any(row.number == each.number for group in self._tally.groups.values() for each in group.examples):
+            rmtree(held_place(self._night.directory, row.number), ignore_errors=True)
         self._count_seconds(row.others or ())
 
     def _beside_example(self, example: int, repeats: Iterable[Repeat]) -> None:

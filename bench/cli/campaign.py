@@ -19,7 +19,7 @@ from splitbrain.reports.words import printable
 from splitbrain.support.units import SECOND
 from splitbrain.systems.running.names import public
 
-from ..campaign.counting.examples import Keeping, place_of
+from ..campaign.counting.examples import Keeping, stored_at
 from ..campaign.counting.tally import Tally
 from ..campaign.remembering.memory import CAUSES, Memory, as_text
 from ..campaign.remembering.night import Night
@@ -227,7 +227,7 @@ def _newest_failure(directory: Path, plan: Plan, tally: Tally) -> Path | None:
         ((group.failed, not group.known, row.at, row.number), where)
         for group in tally.groups.values()
         for row in group.examples
-        if (where := place_of(directory, plan, row)).is_dir()
+        if (where := stored_at(directory, plan, row)).is_dir()
     ]
     return max(kept)[1] if kept else None
 
@@ -235,7 +235,7 @@ def _newest_failure(directory: Path, plan: Plan, tally: Tally) -> Path | None:
 def _document(directory: Path, plan: Plan, triage: Triage, interrupted: bool) -> Document:
     return {
         "kind": "campaign",
-        **tally_document(triage.tally, partial(place_of, directory, plan)),
+        **tally_document(triage.tally, partial(stored_at, directory, plan)),
         "not_seen": [absent_document(each) for each in triage.absent],
         "counts": dict(triage.counts),
         "interrupted": interrupted,

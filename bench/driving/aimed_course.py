@@ -123,6 +123,16 @@ class AimedCourse(SteppedCourse):
         self._disturbed = self._now
         yield from self._sleep(SECOND - DOWN)
 
+    def _oversleep(self) -> Steps:
+        """A server is down during all skips of a control, so that its start finds all its data old."""
+        stop = self._aim.at_changes or "power"
+        self._inject(
+            family=stop, on=self._leader() or self._names[0], delay=AT_ONCE * (stop == "power"), lasts=2 * DOWN
+        )
+        yield from self._sleep(DOWN)
+        self._inject(family="idle", delay=IDLE * self._aim.moves.count("oversleep"), lasts=DOWN)
+        yield from self._sleep(SECOND)
+
     def _burst(self) -> Steps:
         """Files fill, and are replaced or compacted."""
         self._requests.is_burst = True
@@ -197,6 +207,7 @@ _MOVES: Final[Mapping[Move, Callable[[AimedCourse], Steps]]] = {
     "depose": AimedCourse._depose,
     "idle": AimedCourse._idle,
     "wait": AimedCourse._wait,
+    "oversleep": AimedCourse._oversleep,
     "burst": AimedCourse._burst,
     "restart": AimedCourse._restart,
     "blackout": AimedCourse._blackout,

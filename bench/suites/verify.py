@@ -120,8 +120,13 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
         and kind_of_test(passed.test).costly
     ):
         raise SkipTest(f"vacuous: this test no longer tests anything, because no request succeeds: {advice}")
-    further = f"it also passed in {counted(len(results) - 1, 'variant')}"
-    _note(f"{gone}; {further}, at the present sites" if lost else f"{further}; to be sure of a fix, {advice}")
+    tried = counted(len(results) - 1, "variant")
+    if lost:
+        _note(
+            f"it no longer tests its step, because {gone}; {tried} passed; unless a fix has removed that step, {advice}"
+        )
+    else:
+        _note(f"it also passed in {tried}; to be sure of a fix, {advice}")
     return passed
 
 

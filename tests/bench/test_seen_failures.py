@@ -15,6 +15,7 @@ from stored_plans import stored
 from traced import needs_tracer
 
 from splitbrain import Budget, Fault, Request, Test, Trigger, Validity, linearizable, run, verify
+from splitbrain.bench.campaign.running.in_process import Here
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.judging.stages import judging
 
@@ -169,6 +170,19 @@ def test_the_command_of_an_excuse_shows_the_failure_and_is_printed_even_when_qui
     shown = capsys.readouterr().out.partition("To see it: splitbrain ")[2].splitlines()[0]
     assert command(shown.split()) == 1
     assert made.runs[-1].had == {"idle"}
+
+
+def test_a_campaign_that_is_interrupted_in_a_repeat_has_stored_its_failure(monkeypatch, capsys):
+    def interrupted(executor, seconds):
+        wait(executor, seconds)
+        raise KeyboardInterrupt  # as if the job had not ended
+
+    wait = Here.wait
+    MadeUpRuns(monkeypatch, lambda had: "lost write")
+    monkeypatch.setattr(Here, "wait", interrupted)
+    assert command(CAMPAIGN) == 1
+    assert "splitbrain replay runs/" in capsys.readouterr().out
+    assert command(["explain"]) == 1
 
 
 def test_a_known_cause_hides_no_failure_of_its_repeats(monkeypatch, capsys):

@@ -20,7 +20,7 @@ STORE = "compacting_store:system"
 SITES = ("create new", "remove log", "rename new to data", "truncate index")
 READS = {"valid": 2, "lost write": None, "value nobody wrote": 99, "crash": 2}
 """For each outcome, the answer to the last reads."""
-FAMILIES = {"idle": "idle", "restart": "kill", "blackout": "power"}
+FAMILIES = {"idle": "idle", "restart": "kill", "blackout": "power", "oversleep": "kill"}
 RUN = import_module("splitbrain.bench.run")
 
 

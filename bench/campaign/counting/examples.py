@@ -14,6 +14,7 @@ from ...directories.names import REPORT, SMALLEST, TEST
 from ..running.job import Job
 from ..running.plan import Plan
 from ..running.row import Row
+from ..running.store import held_place
 from .causes import anomaly_of
 from .tally import Tally
 
@@ -92,6 +93,12 @@ def place_of(directory: Path, plan: Plan, row: Row) -> Path:
     if row.directory:
         return directory / row.directory
     return place(directory.parent, directory.name, plan.job_of(row).test)
+
+
+def stored_at(directory: Path, plan: Plan, row: Row) -> Path:
+    """Where the run can be read: where it is kept, or where it is held if the campaign was interrupted before that."""
+    kept, held = place_of(directory, plan, row), held_place(directory, row.number)
+    return held if held.is_dir() and not (kept / REPORT).exists() else kept
 
 
 def put_in_place(row: Row, where: Path) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 from splitbrain.errors import SplitbrainError
 
 from ...directories.names import CAMPAIGN, TEST
-from ..running.store import PAGE, REPEATS, ROWS, campaigns, read_about, read_labels
+from ..running.store import HELD, PAGE, REPEATS, ROWS, campaigns, read_about, read_labels
 from .memory import CAUSES, NIGHTS, Memory, NewerFormatError, read_memory
 from .night import Night
 from .triage import triage_of
@@ -49,7 +49,7 @@ def prune(runs: Path, memory: Memory) -> None:
         if read_labels(directory).name != memory.name:
             continue
         kept = {path.parent for path in directory.glob(f"*/{TEST}")}
-        for run in kept - wanted:
+        for run in (*(kept - wanted), directory / HELD):
             shutil.rmtree(run, ignore_errors=True)
         with suppress(OSError):
             if kept.isdisjoint(wanted):

@@ -9,7 +9,7 @@ from splitbrain.reports.words import counted
 
 from ...exits import INVALID, NOT_A_PASS, VALID, worst
 from ..counting.causes import Cause, causes_of
-from ..counting.examples import place_of
+from ..counting.examples import stored_at
 from ..counting.inconclusive import objection_to
 from ..counting.statuses import STATUSES, Status
 from ..counting.tally import Symptom, Tally
@@ -80,7 +80,7 @@ class Triage:
 def triage_of(night: Night, *, interrupted: bool = False) -> Triage:
     """Read the runs that the campaign has kept, and compare its causes with the remembered ones."""
     tally, name = night.tally, night.directory.name
-    causes = causes_of(tally, partial(place_of, night.directory, night.plan))
+    causes = causes_of(tally, partial(stored_at, night.directory, night.plan))
     remembering = Remembering(night, causes)
     others = sorted(remembering.absent(), key=lambda each: STATUSES.index(each[1].status))
     shortfall = shortfall_of(tally.count, night.plan.size, interrupted=interrupted)

@@ -103,6 +103,7 @@ class Cluster:
 
     def begin(self, job: Job) -> None:
         """Give it out."""
+        job = replace(job, held_in=None)  # That is a path of this machine.
         limits = (self._limits.seconds, self._limits.bytes)
         with self._connected():
             future = self._client.submit(_there, msgspec.json.encode(job), self._campaign, limits, pure=False)

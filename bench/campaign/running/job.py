@@ -5,6 +5,7 @@ from collections.abc import Callable
 from dataclasses import replace as changed
 from math import inf
 from pathlib import Path
+from shutil import rmtree
 from typing import Final
 
 import msgspec
@@ -28,7 +29,7 @@ from ...aiming.walk_run import WalkRun
 from ...definition.catalogue import reading_once
 from ...definition.test import Test
 from ...driving.replay_command import command, replay_command
-from ...run import Progress, Recording, RunResult, run
+from ...run import Progress, Recording, RunResult, run, store
 from ...second_failures import SecondFailures
 from ...worlds.choice import kind_of_test
 from .row import ERROR, NOT_STARTED, Arcs, Repeat, Row
@@ -59,6 +60,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     wall_seconds: float | None = None
     blames: bool = False
     unplaced: tuple[str, ...] = ()
+    held_in: str | None = None
+    """Where a job without a `directory` stores its failure at once, in case its campaign does not come to keep it."""
     fixed: tuple[str, ...] = ()
     effort: Effort | None = None
 
@@ -175,8 +178,13 @@ class _Work:
 
     def _know(self, result: RunResult) -> None:
         had_failed, self._result = self._has_failed(), result
-        if had_failed or result.found_by:
-            self._early(self._row(result))
+        try:
+            if (held := self._job.held_in) and result.found_by and not result.next:
+                rmtree(held, ignore_errors=True)
+                store(result, Path(held))
+        finally:
+            if had_failed or result.found_by:
+                self._early(self._row(result))
 
     def _has_failed(self) -> bool:
         return self._result is not None and bool(self._result.found_by)

@@ -8,6 +8,7 @@ runs/<name>/                    the next campaign of that name is <name>-2, and 
     causes.json                 the causes that the next campaign is to remember
     index.html                  all of it to look at
     <run id>/                   runs that were kept
+    held/<number>/              failures of simulated servers without their logs, until the campaign has kept them
 """
 
 import re
@@ -33,6 +34,7 @@ from .plan import Plan
 from .row import VERSION, Repeat, Row
 
 PAGE: Final = "index.html"
+HELD: Final = "held"
 ROWS: Final = "results.jsonl"
 REPEATS: Final = "repeats.jsonl"
 
@@ -99,6 +101,11 @@ class Store:
                 f"{what}; the finished tests are kept: make room, and go on with --resume"
             ) from None
         self._size += len(line)
+
+
+def held_place(campaign: Path, number: int) -> Path:
+    """Where the failure of a test is stored until it is kept."""
+    return campaign / HELD / str(number)
 
 
 def create(runs: Path, about: About) -> Path:

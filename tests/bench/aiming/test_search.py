@@ -11,6 +11,7 @@ from traced import needs_tracer
 
 from splitbrain import Fault, Test, Trigger, load, run
 from splitbrain.bench.aiming.aims import aimed, first_aim
+from splitbrain.bench.aiming.risks import with_aim
 from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.campaign.running.in_process import Here
 from splitbrain.bench.campaign.running.job import Job, carry_out
@@ -78,6 +79,15 @@ def test_data_that_expires_in_skipped_time_is_no_failure(tmp_path):
     assert first.sites.avoided == ("idle",)
     assert "with skipped time alone" in first.run_warnings[0]
     assert "idle" not in second.tested.episodes
+
+
+@pytest.mark.parametrize(("flaw", "grade"), [("licence", "valid"), ("expires-at-start", "unknown")])
+def test_a_deadline_after_an_aimed_kill_is_no_failure(flaw, grade):
+    test = store(flaw, time="12s")
+    test = with_aim(aimed(test, first_aim(test), SiteTable()), moves=("restart", "idle", "restart"))
+    row = carry_out(Job(test=test, blames=True))
+    assert (row.grade, row.sites.avoided) == (grade, ("idle",))
+    assert row.sites.tried
 
 
 def test_the_command_names_the_place_and_shrinks_to_that_kill(tmp_path, monkeypatch, capsys):

@@ -14,6 +14,8 @@ FLAWS = (
     "hasty-recovery",
     "never-syncs",
     "expires",
+    "expires-at-start",
+    "licence",
     "never-restarts",
     "refuses-strings",
 )

@@ -59,7 +59,9 @@ if not os.path.exists("born"):
     save("born", str(time.time()))
 with open("born") as born:
     expires = float(born.read()) + DAY
-writes = 0
+if flaw == "expires-at-start" and time.time() > expires:
+    values.clear()
+started, writes = time.time(), 0
 with socket.create_server((address, 7000)) as listener:
     while True:
         connection, _ = listener.accept()
@@ -68,6 +70,8 @@ with socket.create_server((address, 7000)) as listener:
             if flaw == "expires" and time.time() > expires:  # no flaw, but a time to live
                 values.clear()
                 expires += 100 * DAY
+            if flaw == "licence" and time.time() > started + DAY:
+                sys.exit("the licence has ended")
             if request[:1] == ["write"]:
                 save("log", f"{request[1]} {request[2]} .\n", sync=flaw != "never-syncs")
                 values[request[1]] = request[2]
