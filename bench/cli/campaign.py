@@ -38,6 +38,7 @@ from ..campaign.showing.markdown import markdown as markdown_of
 from ..campaign.showing.page import overview, redirect_to
 from ..campaign.sitting import Sitting
 from ..definition import catalogue
+from ..definition.dates import SEEDED
 from ..directories.directory import explained, link_latest
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
 from ..worlds.abilities import require_platform
@@ -287,8 +288,8 @@ def _require_same(directory: Path, now: About) -> None:
 
 
 def _without_fixed(plan: Plan) -> list[Job]:
-    """Campaigns of earlier releases did not store which fields the user had given."""
-    return [replace(job, fixed=()) for job in plan.tests]
+    """Campaigns of earlier releases did not store which fields the user had given. And the date moves on."""
+    return [replace(job, fixed=(), test=replace(job.test, date=SEEDED)) for job in plan.tests]
 
 
 def _origin(about: About) -> str:

@@ -16,6 +16,11 @@ RUNNER = (sys.executable, "-ISB", str(PROGRAMS / "cpython_tests.py"))
 KNOWN = {
     "test_posix.PosixTester.test_sched_getaffinity": "every process has both processors, even one that does not exist",
     "test_posix.PosixTester.test_sched_setaffinity": "the tracer chooses the real processor, so the call has no effect",
+    **{
+        f"test_socket.{way}RFC3542AncillaryUDP6Test.{name}": "a datagram does not carry the hop limit of its sender"
+        for way in ("Recvmsg", "RecvmsgInto")
+        for name in ("testOddCmsgSize", "testSetHopLimit", "testSetTrafficClassAndHopLimit")
+    },
 }
 """The tests that fail only under the tracer, and why."""
 
