@@ -95,8 +95,8 @@ def _last_partition(test: Parameters, faults: Sequence[Fault]) -> tuple[Fault, .
         return ()
     failover = test.model.failover or QUICK
     at = max(int(OVERTIME * test.expected), *(fault.begins for fault in faults if not fault.after_heal)) + failover // 2
-    # Where servers are gone for good, the others may have no majority without the leader.
-    shape = "link" if families & {"crash", "disk.loss"} else "isolate"
+    # Where servers are gone for good, the others may have no majority without the leader. It loses clients instead.
+    shape = "clients" if "crash" in families else "isolate"
     return (Fault(unit=_next_unit(faults), family="partition", on="primaries", shape=shape, at=at, lasts=failover),)
 
 

@@ -1,0 +1,16 @@
+"""Paxos gets a last partition, which changes no other fault of its plan."""
+
+from splitbrain import Test
+from splitbrain.bench.driving.preparation import plan_of
+
+
+def test_it_comes_after_the_drawn_faults():
+    *drawn, last = (each for each in plan_of(Test("paxos", faults="kill,partition")).faults if not each.after_heal)
+    former = plan_of(Test("paxos", faults="kill,partition", planner=4)).faults
+    assert drawn == [each for each in former if not each.after_heal]
+    assert (last.family, last.shape) == ("partition", "isolate")
+    assert all(last.begins > (each.by or each.begins + each.lasts) for each in drawn)
+
+
+def test_a_test_without_partitions_has_none():
+    assert {each.family for each in plan_of(Test("paxos", faults="kill")).faults} == {"kill"}
