@@ -49,7 +49,7 @@ def kept_run(directory: Path) -> KeptRun | None:
     results = results or _Results(_Record("interrupted", "the run did not finish"))
     test, record, violation = recorded.test, results.record, results.violation.sentence if results.violation else ""
     judged = (record.grade, record.sentence, results.cause, violation)
-    name = dict(record.facts).get("system", test.system) if ":" in test.system else test.system
+    name = dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})")
     return KeptRun(directory, ended, test.system, test.seed, *judged, test.bug, test.options, results.operations, name)
 
 

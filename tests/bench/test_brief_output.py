@@ -15,6 +15,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.cli.run_output import brief as lines_of
 from splitbrain.bench.cli.terminal import rows
 from splitbrain.bench.directories.directory import find_run, read_results
+from splitbrain.bench.serving.index import RunIndex
 from splitbrain.reports.cause import title
 from splitbrain.reports.summary import Line
 from splitbrain.reports.violation import Violation
@@ -181,3 +182,10 @@ def test_the_list_of_runs_fits_80_columns(printed):
     assert head.endswith("invalid")
     assert reason
     assert all(re.match(r"    \S", line) and len(line) <= 80 for line in reason)
+
+
+def test_a_system_has_one_name_whichever_module_has_it(printed):
+    for system in ("ping_pong", "splitbrain.systems.ping_pong:system"):
+        printed(0, "run", system, "--seed", 1, "--faults", "none", "--operations", 5)
+    assert sum(line.startswith("    ping_pong, seed 1") for line in printed(0, "list", "runs")) == 2
+    assert list(RunIndex(Path("runs")).listing("", "")["systems"].values()) == ["ping_pong"]

@@ -200,6 +200,8 @@ def test_the_page_shows_a_paused_leader_the_time_around_the_violation_and_how_to
     assert page.count('<path class="paused leads"') == 3  # on the key, in the whole run, and around the violation
     assert "Around the violation" in page
     assert "Leaders: n2 (0.000–3.400 s), n1 (2.000–9.000 s)." in page
+    assert "splitbrain shrink runs/7</code><button" in page  # the folder as in its command `replay`
+    page = render(record(command="splitbrain run raft"), history, [], run_id="7ef4")
     assert 'splitbrain shrink <span class="run">7ef4</span></code><button' in page
 
 
