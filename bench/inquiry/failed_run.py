@@ -14,7 +14,7 @@ from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.sites import faults_at_place
 from splitbrain.reports.story.contacts import Contacts
-from splitbrain.reports.story.fault_steps import Hit, hits_of, place_in_words
+from splitbrain.reports.story.fault_steps import Hit, hits_of, is_forestalled, place_in_words
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.traffic.exchanges import Exchange, exchanges_of
 from splitbrain.reports.traffic.observations import Traffic
@@ -66,9 +66,10 @@ class FailedRun:
         }
         faults = []
         for each in hits_of(self.history, self.played.world.servers, self.played.effects):
-            start = failed_at.get(each.unit, each.start)
-            faults.append(replace(each, start=min(start, each.stop or start), place=places.get(each.unit, "")))
-        return sorted(faults, key=lambda each: each.start)
+            due = failed_at.get(each.unit, each.start)
+            start = min(due, each.stop or due)
+            faults.append(replace(each, start=start, stall=start - each.start, place=places.get(each.unit, "")))
+        return sorted((each for each in faults if not is_forestalled(each, faults)), key=lambda each: each.start)
 
     def suspected(self, faults: Sequence[Hit]) -> list[Hit]:
         """The faults that are needed or have had an effect."""

@@ -90,7 +90,9 @@ def _with_halves(steps: Sequence[Sentence], ends: Sequence[int]) -> list[Sentenc
         for half, marks in zip(step.halves, (step.marks[:1], step.marks[1:]), strict=True):
             shown = half.marks or marks
             part = replace(half, operation=step.operation, aside=step.aside, faults=step.faults, marks=shown)
-            (kept if half.order == step.order else moved).append(part)
+            # An answer moves behind the other steps on its event, but the last step stays the last.
+            is_movable = half.position is not None and half.order < steps[-1].order
+            (moved if is_movable or half.order != step.order else kept).append(part)
     for part in moved:
         kept.insert(next((place for place, each in enumerate(kept) if _follows(each, part)), len(kept)), part)
     return kept

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+from dataclasses import replace as replace_data
 from typing import Final
 
 from msgspec.structs import replace
@@ -36,7 +37,7 @@ _MOST_DISRUPTIVE: Final = (*STOPS, "partition")
 
 @dataclass(frozen=True)
 class Hit(Span):
-    """A fault with all that a story says of it. A power failure starts when the power fails, after the disk's stall.
+    """A fault with all that a story says of it. A power failure starts when the power fails, after the `stall`.
 
     `leaders` are the stopped servers that led, with their roles, and `still_leading` those that reported the same role
     afterwards. `place` is where in its work a server was stopped, if repeats have shown that this matters. `losses`
@@ -48,6 +49,7 @@ class Hit(Span):
     place: str = ""
     losses: str | None = None
     holds_value: bool = False
+    stall: int = 0
 
     @property
     def harms_files(self) -> bool:
@@ -125,10 +127,20 @@ def end_of(fault: Hit, servers: Sequence[str] = ()) -> Sentence:
 
 def holder(fault: Hit, server: str, faults: Sequence[Hit]) -> Hit:
     """The fault whose end lets a stopped server go on. A later kill or pause takes it over from an earlier one."""
-    for later in faults[faults.index(fault) + 1 :]:
-        if later.family in STOPS and server in later.targets and (fault.stop is None or later.start < fault.stop):
-            fault = later
+    stops = sorted((each for each in faults if each.family in STOPS and server in each.targets), key=_injected)
+    for later in stops[stops.index(fault) + 1 :]:
+        if fault.stop is not None and _injected(later) >= fault.stop:
+            break
+        if fault.family == "pause" and later.stall:  # The server runs while its disk stalls.
+            return replace_data(fault, stop=_injected(later))
+        fault = later
     return fault
+
+
+def is_forestalled(fault: Hit, faults: Sequence[Hit]) -> bool:
+    """Whether other faults took all its servers over during the stall, so that the power never failed."""
+    during = (each for each in faults if each.family in STOPS and _injected(fault) < _injected(each) < fault.start)
+    return bool(fault.stall) and {name for each in during for name in each.targets}.issuperset(fault.targets)
 
 
 def deposing(faults: Sequence[Hit], servers: ServerRecord, failover: Sentence) -> list[Hit]:
@@ -139,6 +151,10 @@ def deposing(faults: Sequence[Hit], servers: ServerRecord, failover: Sentence) -
     former = max(led, key=lambda each: each.start)
     recent = active(faults, min(former.end, failover.time) - ELECTION, failover.time)
     return _by_weight([each for each in recent if former.server in each.targets and each.family in BLOCKING])[:1]
+
+
+def _injected(fault: Hit) -> int:
+    return fault.start - fault.stall
 
 
 def _end(fault: Hit, names: Sequence[str]) -> tuple[str, str]:

@@ -130,6 +130,13 @@ def test_a_paused_server_that_is_killed_comes_back_with_its_restart() -> None:
     assert run.told()[2:5] == ["n1 is paused", "n1 is killed", "n1 starts again"]
 
 
+def test_a_paused_server_runs_while_its_disk_stalls() -> None:
+    run = missed("n1")
+    run.fault("pause", "n1", 10, 3000)
+    run.fault("power", "n1", 50, 2000, stall=900)
+    assert run.told()[:3] == ["n1 is paused", "n1 continues", "c0 writes x = 246 at n1, which acknowledges it"]
+
+
 def test_a_fault_after_the_failure_is_not_needed() -> None:
     run = missed("n1")
     run.fault("kill", "n1", 6000, 7000)

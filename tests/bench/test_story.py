@@ -54,7 +54,7 @@ def test_a_leader_that_was_replaced_is_named(tmp_path: Path) -> None:
     result = run(stored("replaced leader"), tmp_path / "run")
     texts = [sentence.text for sentence in told(result).sentences]
     assert "s3 becomes leader, while s4 still acts as leader" in texts
-    assert "reads y at s3 (leader), which answers 12" in texts[-1]
+    assert "read y ends: s3 (leader) answers 12" in texts[-1]
 
 
 @pytest.mark.slow

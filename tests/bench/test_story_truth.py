@@ -89,7 +89,7 @@ def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path
         ("own offsets", "at s2, which answers 0."),
         ("forgotten commit", "c0's transaction (append 4 to k1, append 5 to k2) is carried out"),
         ("write skew", "c0 runs T2 (read k2, append 3 to k0)"),
-        ("small table", '2. s1 gets Request (append "13 " on x) from c0'),
+        ("small table", '. s1 gets Request (append "13 " on x) from c0'),
         ("forgotten replies", "Reply from s1 to c1 is lost."),
         ("exactly_once/two-writes", "s1 is killed, and its disk loses the latest writes of reply/c2"),
         ("lost broadcast", "reads at s1"),

@@ -83,16 +83,17 @@ def _against_events(steps: Sequence[Sentence], history: History, messages: Seque
 
 def _down(history: History, time: int, margin: int, *, power: bool = False) -> set[str]:
     """The stopped nodes. With a margin, the moments of start and stop count. A power failure begins with a stall."""
-    families = ("kill", "pause", "crash", "corruption", "disk.loss", "disk.reorder", "disk.torn", *["power"] * power)
+    families = ("kill", "pause", "crash", "corruption", "disk.loss", "disk.reorder", "disk.torn", "power")
     held_by = {}  # A server belongs to the last fault that has hit it.
     for event in history.nemesis:
-        if event.what == "start" and event.fault in families and event.time < time + margin:
+        has_begun = event.time <= time if event.fault == "power" else event.time < time + margin
+        if event.what == "start" and event.fault in families and has_begun:
             held_by |= dict.fromkeys(event.targets, event)
         elif event.what == "stop" and event.time <= time - margin:
             held_by = {name: each for name, each in held_by.items() if each.unit != event.unit}
         elif event.what == "heal" and event.time <= time - margin:
             held_by = {name: each for name, each in held_by.items() if each.fault == "crash"}
-    return set(held_by)
+    return {name for name, each in held_by.items() if power or each.fault != "power"}
 
 
 def _links(sides: str) -> set[tuple[str, str]]:
