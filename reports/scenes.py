@@ -14,21 +14,21 @@ _LEFT: Final[dict[Way, str]] = {"partition": "was cut off", "kill": "was killed"
 
 
 class Change(NamedTuple):
-    """The end of a scene, as it happened. Names are those of servers, or "". `restarted` may be "all"."""
+    """The end of a scene, as it happened. `returner` is "" if no server came back."""
 
     packets: int
     is_in_write: bool
     leaver: str
     way: Way
     returner: str
-    restarted: str
-    loses_power: bool
+    restarted: tuple[str, ...] = ()
+    loses_power: bool = False
 
     @property
     def words(self) -> str:
         """For example: 5 packets later n2 was cut off, n3 came back, n1 restarted."""
         when = f"{counted(self.packets, 'packet')} {'into a write' if self.is_in_write else 'later'}"
-        who = "all servers" if self.restarted == "all" else self.restarted
+        who = " and ".join(self.restarted)
         restart = who and f"{who} {'lost power and ' * self.loses_power}restarted"
         events = (f"{self.leaver} {_LEFT[self.way]}", self.returner and f"{self.returner} came back", restart)
         return f"{when} {', '.join(filter(None, events))}"

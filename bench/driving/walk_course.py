@@ -18,7 +18,8 @@ from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Unit
-from splitbrain.nemesis.scene import Scene
+from splitbrain.nemesis.scene import Scene, Way
+from splitbrain.nemesis.selection import limit
 from splitbrain.reports.scenes import Change
 from splitbrain.systems.system import FaultModel
 
@@ -40,10 +41,12 @@ class WalkCourse(SteppedCourse):
     ) -> None:
         super().__init__(test, requests, first, 2 * model.failover if model.failover else tuning.PATIENCE)
         self.count = PacketCount()
+        self._tolerances = model.groups.values()
         self.changes: list[Change] = []
         self._scenes, self._requests, self._timeout = scenes, requests, test.timeout
         self._absent: dict[str, int] = {}
         """The servers that are away, in the order in which they left, each with its fault."""
+        self._last_restart: int | None = None
         self._leader = ""
         """The server that leads, or that has begun the election."""
         self._changed_at = self._longest_wait = 0
@@ -52,6 +55,9 @@ class WalkCourse(SteppedCourse):
         if unit.fault.family in KILLS:
             owed = self._requests.owed
             owed.owe(unit.nodes, owed.written[-tuning.KEYS_AFTER_RESTART :], now)
+        if unit.fault.unit == self._last_restart:  # The fault model may have spared some servers.
+            restarted = unit.nodes if unit.fault.family in KILLS else ()
+            self.changes[-1] = self.changes[-1]._replace(restarted=restarted, loses_power=unit.fault.family == "power")
         return False
 
     def ended(self, unit: int, now: int) -> None:
@@ -182,13 +188,13 @@ class WalkCourse(SteppedCourse):
         self._requests.forget()
         self._changed_at = self._now
         returner = self._make_room(scene)
-        restarted = self._restart(scene, survivor, returner)
-        way = scene.by if self._may_stop_another(returner) else "partition"
+        self._restart(scene, survivor, returner)
+        way = scene.by if scene.by != "partition" and self._may_stop_another(scene.by, returner) else "partition"
         shape = "isolate" if way == "partition" else ""
         self._absent[leaver] = self._inject(family=way, shape=shape, on=leaver, lasts=UNTIL_UNDONE)
         self._strand_writes(scene, leaver)
         packets = len(self.count.packets)
-        self.changes.append(Change(packets, bool(scene.writes), leaver, way, returner, restarted, scene.loses_power))
+        self.changes.append(Change(packets, bool(scene.writes), leaver, way, returner))
 
     def _make_room(self, scene: Scene) -> str:
         """Bring a server back if a whole minority is absent. Returns its name, or ""."""
@@ -203,24 +209,20 @@ class WalkCourse(SteppedCourse):
         talkers = self.count.packets[-1] if self.count.packets else self._present
         return sorted(talkers, key=lambda name: name != self._leader)[:2]
 
-    def _may_stop_another(self, returner: str) -> bool:
-        """Whether no more than a minority would be stopped. A paused server is back at once, a killed one is not."""
+    def _may_stop_another(self, way: Way, returner: str) -> bool:
+        """Whether the fault model allows it. A paused server is back at once, a killed one is not."""
         servers = self.count.servers
         stopped = [
             name for name, each in servers.items() if not each.up or each.tries or (each.blocked and name != returner)
         ]
-        return len(stopped) < self._minority
+        return all(len(stopped) < limit(way, tolerance) for tolerance in self._tolerances)
 
-    def _restart(self, scene: Scene, survivor: str, returner: str) -> str:
-        """Returns who restarts, or "". For the fault model, a server is down until it serves again."""
-        restarted = {"nobody": "", "survivor": survivor, "absent": returner, "all": "all"}[scene.restarts]
-        if not restarted or any(not each.up or each.tries or each.blocked for each in self.count.servers.values()):
-            return ""
-        if scene.loses_power:
-            self._inject(family="power", on=restarted, delay=tuning.AT_ONCE, lasts=tuning.QUICK_RESTART)
-        else:
-            self._inject(family="kill", on=restarted, lasts=tuning.QUICK_RESTART)
-        return restarted
+    def _restart(self, scene: Scene, survivor: str, returner: str) -> None:
+        """Only if all servers run. For the fault model, a server is down until it serves again."""
+        on = {"nobody": "", "survivor": survivor, "absent": returner, "all": "all"}[scene.restarts]
+        if on and all(each.up and not each.tries and not each.blocked for each in self.count.servers.values()):
+            family, delay = ("power", tuning.AT_ONCE) if scene.loses_power else ("kill", 0)
+            self._last_restart = self._inject(family=family, on=on, delay=delay, lasts=tuning.QUICK_RESTART)
 
     def _bring_all_back(self) -> Steps:
         self._outbox += map(Undo, self._absent.values())

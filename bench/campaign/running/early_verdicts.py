@@ -36,4 +36,4 @@ def is_certain(row: Row) -> bool:
 def early_sentence(row: Row) -> str:
     if is_certain(row):
         return f"{row.grade.upper():8} seed {row.seed}  {row.sentence}"
-    return f"seed {row.seed}: {row.sentence}; a repeat will show whether it needs skipped time or large values"
+    return f"seed {row.seed}: {row.sentence}; a repeat will show whether a choice of the search is the cause"
