@@ -19,13 +19,13 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
         writes: The number of writes that clients get answered first. With 0 the scene is cut short: it does not wait
             until clients are served, so it may end in the middle of an election.
         packets: The number of packets after which the scene ends.
-        leaves: Which of the two servers of the last packet leaves. In an election, the one that spoke first counts as
-            the leader.
-        by: The fault that takes this server away.
+        leaves: Which server of the last packet leaves: `leader` or `follower`. In an election, the one that spoke first
+            counts as the leader.
+        by: The fault that takes this server away: `partition`, `kill` or `pause`.
         stranded: The number of writes that this server gets once it is cut off.
-        restarts: Which server restarts: the other one of the two, the one that was absent, all, or none.
+        restarts: Who restarts: `nobody`, the `survivor` of the two, the `absent` server as it returns, or `all`.
         loses_power: Whether that restart loses unsynced writes.
-        returns: Which server returns, if several are absent: the one that left first, or last.
+        returns: Which server returns, if several are absent: the one that left `first`, or `last`.
         keeps_key: Whether the writes go to the key of the writes before them. That shows a write that is applied twice.
     """
 

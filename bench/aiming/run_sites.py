@@ -1,5 +1,6 @@
 """Sums up the sites of a run, for the table of sites and for the summary of many runs."""
 
+from splitbrain.nemesis.aiming.site_kinds import family_at
 from splitbrain.reports.sites import RunSites
 
 from ..run import RunResult
@@ -11,8 +12,11 @@ def sites_of(result: RunResult) -> RunSites | None:
         return None
     record, aim = result.record, result.plan.aim
     places = [effect.place for effect in record.effects if effect.place is not None]
+    seen = {each.type for each in result.moments if each.moment == "point"}
+    new = set() if aim is None else {site for site in seen - dict(aim.tried).keys() if family_at(site, aim)}
     return RunSites(
-        seen=tuple(sorted({each.type for each in result.moments if each.moment == "point"})),
+        seen=tuple(sorted(seen)),
+        untried=len(new - {place.site for place in places}),
         operations=result.file_operations,
         tried=tuple(place.site for place in places),
         interrupted=tuple(sorted({place.operation for place in places})),

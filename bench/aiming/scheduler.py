@@ -140,7 +140,7 @@ class _Ledger:
         self._weight_of_aimed = tuning.AIMED_IN_APPLICATIONS if is_application else 1
         self._work: Counter[RunKind] = Counter()
         self._last_work: dict[RunKind, int] = {}
-        self._has_sites = False
+        self._has_sites = self._is_exhausted = False
 
     def add(self, kind: RunKind, work: int, sites: RunSites) -> None:
         work = work or self._expected(kind)
@@ -148,8 +148,9 @@ class _Ledger:
         self.avoided.update(sites.avoided)
         self._last_work[kind] = work
         self._has_sites |= sites.has_sites
-        is_exhausted = kind == "aimed" and len({*sites.tried} - self._tried) < tuning.FEW
-        self._work[kind] += work * (tuning.WITHOUT_NEW_SITES if is_exhausted else 1)
+        if kind == "aimed":
+            self._is_exhausted = self._has_run_out(sites)
+        self._work[kind] += work * (tuning.WITHOUT_NEW_SITES if kind == "aimed" and self._is_exhausted else 1)
         self._tried.update(sites.tried)
         if kind == "walk" and sites.unplaced:
             self.failures_of_walks.add(sites.unplaced)
@@ -166,7 +167,15 @@ class _Ledger:
             return head_start + weight * so_far / tuning.SHARES[kind]
 
         kinds: list[RunKind] = [kind for kind in self._kinds if kind not in self.avoided]
+        takes_turns = kinds == ["aimed", "drawn"] and self._weight_of_aimed == 1 and not self._is_exhausted
+        if takes_turns and begun["aimed"] <= begun["drawn"]:  # Tiny drawn runs would use up the user's --seeds.
+            return "aimed"
         return min(kinds, key=work) if kinds else "drawn"
+
+    def _has_run_out(self, sites: RunSites) -> bool:
+        """Whether an aimed run leaves little to try. The first run lacks some moves, and a site may be out of reach."""
+        is_early = self.runs["aimed"] <= (tuning.FOR_UNTRIED_SITES if sites.untried else 1)
+        return not is_early and len({*sites.tried} - self._tried) < (1 if sites.untried else tuning.FEW)
 
     def _expected(self, kind: RunKind) -> int:
         return self._last_work.get(kind) or max(self._last_work.values(), default=1)

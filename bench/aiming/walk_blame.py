@@ -5,7 +5,7 @@ Scenes do not, because they wait for packets and name servers by their part. So 
 first, and the shrinker begins with a small run.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from msgspec.structs import replace
 
@@ -20,8 +20,11 @@ from .risks import Run
 Scenes = tuple[Scene, ...]
 
 
-def blame_scenes(result: RunResult, run: Run) -> RunResult:
-    """The shortest walk that fails as this one did, as far as a limited number of repeats finds it."""
+def blame_scenes(result: RunResult, run: Run, tell: Callable[[RunResult], None] = lambda _: None) -> RunResult:
+    """The shortest walk that fails as this one did, as far as a limited number of repeats finds it.
+
+    `tell` gets each shorter walk, so that an interrupt loses none.
+    """
     tried: set[tuple[Scenes, int]] = set()
     budget = tuning.BLAMED_SCENES
     while budget > 0 and (attempt := next((each for each in _attempts(result) if each not in tried), None)):
@@ -31,6 +34,7 @@ def blame_scenes(result: RunResult, run: Run) -> RunResult:
         repeat = run(replace(result.test, seed=seed, plan=replace(result.plan, walk=scenes)))
         if fails_alike(result, repeat):
             result = repeat
+            tell(result)
     return result
 
 

@@ -57,7 +57,7 @@ class WalkRun(SearchRun):
             return
         self.sites = replace(self.sites, unplaced=failure.key)
         if failure.key not in unplaced:
-            self._hold(blame_scenes(self.result, self._repeat), *self._advice(self.result))
+            blame_scenes(self.result, self._repeat, lambda shorter: self._hold(shorter, *self._advice(shorter)))
 
     def _proof_of_limit(self, test: Test) -> RunResult | None:
         """A run without faults that fails as the walk did, if one with the usual sizes passes."""

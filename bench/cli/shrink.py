@@ -1,5 +1,6 @@
 """`splitbrain shrink`"""
 
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from splitbrain.reports.words import counted
 from splitbrain.support import output_file
 from splitbrain.support.units import SECOND
 
+from ..aiming.walk_blame import blame_scenes
 from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan
@@ -30,6 +32,7 @@ from ..shrinking.carrying_on import carry_on
 from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
 from ..shrinking.search import renumbered, shrink
+from ..shrinking.smallest import place_before
 from ..worlds.choice import kind_of_test
 from .commands import keep_failing
 from .common_options import budget, runs_dir
@@ -99,6 +102,8 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
             raise KeyboardInterrupt
         tell(before)
         others = SecondFailures()
+        if before.plan.walk and not before.record.place:  # The search has not shortened it.
+            before = _with_fewer_scenes(before, others, tell)
         failing, carried_on = carry_on(before, see=others.see)
         shrunk = shrink(failing, tell=tell, processes=jobs(), see=others.see)
     smallest = failing if shrunk.result is None else shrunk.result
@@ -106,7 +111,9 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
         smallest = renumbered(smallest)
     test = smallest.test
     where = place(runs_dir, CAMPAIGN, test)
-    again = Recording(smallest.plan, replay_command(where), shrunk.minimal, carried_on=carried_on)
+    again = Recording(
+        smallest.plan, replay_command(where), shrunk.minimal, carried_on=carried_on, place=place_before(before)
+    )
     result = run_and_show(test, where, "running it again", budget=budget, recording=again, spare=2)
     if result.interrupted or not fails_alike(smallest, result):
         others.see(result)
@@ -125,6 +132,17 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     search = {"attempts": shrunk.runs, "finished": not shrunk.interrupted}
     more = {"recorded": shown_path(path), **search, "emitted": path_of(emit_test)}
     return result.exit_code, lambda: {**result_document(result), **more}
+
+
+def _with_fewer_scenes(walk: RunResult, others: SecondFailures, tell: Callable[[RunResult], None]) -> RunResult:
+    def repeat(test: Test) -> RunResult:
+        result = run(test)
+        if result.interrupted or result.grade == "interrupted":
+            raise KeyboardInterrupt
+        others.see(result)
+        return result
+
+    return blame_scenes(walk, repeat, tell)
 
 
 def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
@@ -155,7 +173,8 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
 def _progress(result: RunResult) -> str:
     """The size of the smallest run so far."""
     operations, faults = counted(len(result.history), "operation"), counted(result.record.faults_begun, "fault")
-    return f"it fails with {operations} and {faults} in {result.test.time / SECOND:.1f} s"
+    length = counted(len(result.plan.walk), "scene") if result.plan.walk else f"{result.test.time / SECOND:.1f} s"
+    return f"it fails with {operations} and {faults} in {length}"
 
 
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:

@@ -85,7 +85,7 @@ def keep_smallest(
         shrunk.minimal,
         blamed=0 if result.plan.aim is None else len(result.plan.aim.blamed),
         carried_on=carried_on,
-        place=f"before shrinking, {result.record.place}" if result.plan.walk and result.record.place else "",
+        place=place_before(result),
     )
     has_time_for_trials = finished and monotonic() - wall_start < wall_seconds / 2
     small = run(test, where, recording=recording, trials=has_time_for_trials)
@@ -103,6 +103,12 @@ def keep_smallest(
         page = render(result.record, result.history, result.verdicts, servers, shown, checkers=workload.checkers)
         output_file.write(directory / REPORT, [page.encode("utf-8", "backslashreplace")])
     return replace(small, directory=where), finished
+
+
+def place_before(recorded: RunResult) -> str:
+    """The place of a walk, for the run that is shrunk from it. That run has times in place of packets."""
+    place = recorded.record.place
+    return f"in the walk before shrinking, {place}" if recorded.plan.walk and place else ""
 
 
 def _size(result: RunResult) -> tuple[int, int]:

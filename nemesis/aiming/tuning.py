@@ -16,6 +16,8 @@ SHARES: Final = {"aimed": 1, "drawn": 1, "walk": 2}
 """The work of each kind of run. Most bugs of files show in the first aimed runs; one of elections takes 100 scenes."""
 WITHOUT_NEW_SITES: Final = 3
 """An aimed run with few new sites counts so many times. A further try of a site finds much less than the first."""
+FOR_UNTRIED_SITES: Final = 6
+"""While a site is seen and untried, that does not hold for so many first runs. Their moves come in other orders."""
 AIMED_IN_APPLICATIONS: Final = 7
 """An application's aimed run counts so many times, because its files are mostly those of a well-tried database."""
 WITHOUT_SITES: Final = 2

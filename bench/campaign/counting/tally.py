@@ -186,7 +186,7 @@ class Tally:
             self._shares.setdefault(row.system, Shares()).add(row.assertions)
         if row.sites is not None:
             self.sites.setdefault(row.system, SiteCoverage()).add(row.sites)
-        if row.effort:
+        if row.effort and row.grade != "interrupted":
             self.efforts.setdefault(row.system, Efforts()).add(row.effort)
         if row.arcs is not None:
             files = self._arcs.setdefault(row.system, {})

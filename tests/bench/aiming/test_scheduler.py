@@ -111,6 +111,13 @@ def test_a_kind_that_cannot_apply_is_left_out(tmp_path, given, kinds):
     assert {(scene.by, scene.restarts) for scene in scenes} <= {("partition", "nobody")}
 
 
+def test_a_single_server_with_untried_sites_is_aimed_at_however_small_its_drawn_runs_are(tmp_path, monkeypatch):
+    monkeypatch.setitem(WORK, "drawn", 10)
+    jobs = search(tmp_path, Workers(sites=lambda _: RunSites(untried=6, has_sites=True)), 12, JOB)
+    assert [job.effort.kind for job in jobs] == ["aimed", "drawn"] * 6
+    assert jobs[2].test.plan.aim.moves[0] == "blackout"
+
+
 def test_a_program_without_files_is_not_aimed_at_for_long(tmp_path):
     assert not of_kind(search(tmp_path, Workers(sites=lambda _: None), 12, JOB)[4:], "aimed")
 
