@@ -45,10 +45,10 @@ def _with_deciding_steps(story: Story, run: FailedRun, missed: Whereabouts | Non
         prompt = prompt_of(run.traffic, run.servers, reader, culprit.invoked, answered)
     if missed is None:
         return replace(story, sentences=by_time((*prompt, *story.sentences)))
-    has_kills = any(each.family in KILLS and missed.acknowledged <= each.start <= answered for each in run.faults)
+    kills = {each.family for each in run.faults if missed.acknowledged <= each.start <= answered}.intersection(KILLS)
     # At the same time, the remark follows the acknowledgement, and a kill that the acknowledgement set off is last.
     operations = [each for each in story.sentences if each.operation is not None]
-    deciding = missed.at_acknowledgement(answered, has_kills=has_kills)
+    deciding = missed.at_acknowledgement(answered, kills)
     steps = (*prompt, *missed.at_reader(reader, answered), *operations, *deciding, *story.sentences)
     return replace(story, sentences=by_time(steps), was_safe=missed.was_safe)
 

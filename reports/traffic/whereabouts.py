@@ -4,7 +4,7 @@ A search for bytes can miss a value. So "nobody had it" needs more than a search
 moved, or the value was found in its usual form elsewhere.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -55,10 +55,10 @@ class Whereabouts:
         passed.sort(key=lambda each: (each in self._lost, each.sent if each in self._lost else each.arrived))
         return sorted({each.dst: each for each in reversed(passed)}.values(), key=lambda each: each.dst)
 
-    def at_acknowledgement(self, missed: int, *, has_kills: bool) -> Iterator[Sentence]:
-        """Its arrows reach up to the time when the value was `missed`. Files matter only if servers were killed."""
+    def at_acknowledgement(self, missed: int, kills: Set[str]) -> Iterator[Sentence]:
+        """Its arrows reach up to the time when the value was `missed`. `kills` are the families of those since."""
         time, arrows = self.acknowledged, [self._arrow(each, missed) for each in self.copies]
-        facts = [*self._on_other_servers(), *(self._on_disk() if has_kills else ())]
+        facts = [*self._on_other_servers(), *self._on_disk(kills)]
         if facts:
             text = f"When {self.server} acknowledged {self.value}, {', and '.join(facts)}{self._as_sent()}"
             note = Mark(time=time, kind="note", node=self.server, label=clipped(facts[0].replace("`", ""), 40))
@@ -119,9 +119,12 @@ class Whereabouts:
             return ""
         return f". Its message to {copy.dst} is `{shown(copy.data.strip(), 200, self.way.sent[copy].start())}`"
 
-    def _on_disk(self) -> Iterator[str]:
-        time = self.acknowledged
-        if synced := self._synced_at(time):
+    def _on_disk(self, kills: Set[str]) -> Iterator[str]:
+        """A plain kill keeps what was written without a sync, so a missing sync does not explain it."""
+        time, synced = self.acknowledged, self._synced_at(self.acknowledged)
+        if not kills or (kills == {"kill"} and not synced and self.calls(self.server, time)):
+            return
+        if synced:
             yield f"{listed(synced)} had it in a synced file"
         elif self.was_in_no_synced_file:
             yield "it was in no synced file"

@@ -77,8 +77,16 @@ def test_a_search_in_vain_does_not_show_that_nobody_had_the_value(data: bytes, s
 def test_the_value_on_the_disk(calls: list[FileCall], claim: list[str]) -> None:
     run = missed("n1")
     run.calls += calls
-    run.fault("kill", "n1", 1000, 2000)
+    run.fault("power", "n1", 1000, 2000, stall=1)
     assert [each.partition(", ")[2] for each in run.told() if each.startswith("When")] == claim
+
+
+@pytest.mark.parametrize("calls", [[], [wrote("log")]])
+def test_a_kill_loses_only_what_was_not_written(calls: list[FileCall]) -> None:
+    run = missed("n1")
+    run.calls += calls
+    run.fault("kill", "n1", 1000, 2000)
+    assert ("When n1 acknowledged 246, it was in no synced file" in run.told()) == (not calls)
 
 
 @pytest.mark.parametrize(
