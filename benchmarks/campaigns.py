@@ -24,7 +24,7 @@ import click
 from splitbrain.bench.campaign.counting.tally import Tally
 from splitbrain.bench.campaign.running.job import Job
 from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.pool import Pool
 from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.campaign.running.store import Store, read_rows
@@ -53,7 +53,9 @@ class Sums:
 
 def measured(system: str, seeds: int) -> tuple[float, float, float]:
     """Seconds of the processor for a test, the share of what comes on top, and the gain of a second process."""
-    plan = Plan(tests=(Job(test=Test(system=system, seed=0, servers=catalogue.system(system).servers)),), seeds=seeds)
+    plan = CampaignPlan(
+        tests=(Job(test=Test(system=system, seed=0, servers=catalogue.system(system).servers)),), seeds=seeds
+    )
     tally, everything = Tally(), 0.0
     with TemporaryDirectory() as directory, Store(Path(directory)) as store, Pool(1) as one, Pool(2) as two:
 

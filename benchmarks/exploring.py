@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain import Test, run
 from splitbrain.bench.definition import catalogue
-from splitbrain.bench.exploring.exploration import Plan, explore
+from splitbrain.bench.exploring.exploration import Strategy, explore
 from splitbrain.bench.exploring.problem import Bounds, Problem
 from splitbrain.bench.exploring.traces import as_test
 
@@ -30,7 +30,7 @@ def speed() -> None:
     rates = []
     for native in (True, False):
         before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-        explored = explore(problem, Plan(Bounds(operations=1, timers=2), walks=0, seconds=600, native=native))
+        explored = explore(problem, Strategy(Bounds(operations=1, timers=2), walks=0, seconds=600, native=native))
         grown = 1024 * (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before)
         states = explored.searches[0][1].states
         rates.append(states / explored.seconds)
@@ -50,7 +50,7 @@ def bugs(names: tuple[str, ...], seconds: float, goals: tuple[str, ...]) -> None
             test = Test(system=name, bug=bug, seed=0, clients=3, keys=1)
             larger = Problem(test, goals) if test.servers > 3 else None
             problem = Problem(replace(test, servers=min(test.servers, 3)), goals)
-            explored = explore(problem, Plan(seconds=seconds, larger=larger, polish=0))
+            explored = explore(problem, Strategy(seconds=seconds, larger=larger, polish=0))
             outcome: str = explored.verdict
             if failed := explored.failed:
                 how = "walk" if explored.walks else "breadth"

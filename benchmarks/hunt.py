@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from splitbrain import Test
 from splitbrain.bench.campaign.running.job import Job
 from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.pool import Pool
 from splitbrain.bench.campaign.running.row import NOT_STARTED, Row
 from splitbrain.bench.campaign.running.search_jobs import SearchJobs
@@ -31,7 +31,7 @@ from splitbrain.reports.sites import SiteCoverage
 
 
 def search(test: Test, limit: float, runs: Path) -> Iterator[Row]:
-    plan, end = Plan(tests=(Job(test=test),)), cpu_seconds() + limit
+    plan, end = CampaignPlan(tests=(Job(test=test),)), cpu_seconds() + limit
     with TemporaryDirectory() as table:
         draws = test.system.endswith(".yaml") or test.faults != "swarm"
         jobs = SearchJobs(plan.tests, Path(table), only=("aimed", "walk", "drawn") if draws else ("aimed", "walk"))

@@ -32,7 +32,7 @@ from msgspec.structs import replace
 from splitbrain import RunResult, Test, run
 from splitbrain.bench.aiming.risks import with_aim
 from splitbrain.bench.campaign.running.job import Job, carry_out
-from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
@@ -164,7 +164,7 @@ def store(made: Sequence[Attempt], folder: Path) -> None:
 
 def aimed_search(bug: KnownBug, test: Test, limit: float, without: Sequence[str] = ()) -> list[Attempt]:
     """A whole search, which knows nothing of earlier ones."""
-    plan, made = Plan(tests=(Job(test=test, fixed=tuple(bug.test)),)), list[Attempt]()
+    plan, made = CampaignPlan(tests=(Job(test=test, fixed=tuple(bug.test)),)), list[Attempt]()
     with TemporaryDirectory() as runs:
         jobs = SearchJobs(plan.tests, Path(runs), only={*get_args(RunKind)} - {*without})
         while outcome(made, limit) == NOT_FINISHED:

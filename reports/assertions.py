@@ -8,7 +8,7 @@ import msgspec
 
 from .words import counted
 
-Kind = Literal["always", "always_or_unreachable", "sometimes", "reachable", "unreachable"]
+AssertionKind = Literal["always", "always_or_unreachable", "sometimes", "reachable", "unreachable"]
 
 GOALS: Final = ("sometimes", "reachable")
 """These kinds name a state that runs should reach. The other kinds are invariants."""
@@ -22,7 +22,7 @@ class Assertion(msgspec.Struct, frozen=True, kw_only=True):
     A `sometimes` is `met` if it was true once. The other kinds are met if a server reached them.
     """
 
-    kind: Kind
+    kind: AssertionKind
     message: str
     location: str = ""
     met: bool = False
@@ -36,7 +36,7 @@ class Assertion(msgspec.Struct, frozen=True, kw_only=True):
 class Share(msgspec.Struct, frozen=True, kw_only=True):
     """An assertion that was `met` in so many of the `runs` of its system."""
 
-    kind: Kind
+    kind: AssertionKind
     message: str
     location: str
     met: int
@@ -56,8 +56,8 @@ class Shares:
 
     def __init__(self) -> None:
         self._runs = 0
-        self._met = Counter[tuple[Kind, str]]()
-        self._locations: dict[tuple[Kind, str], str] = {}
+        self._met = Counter[tuple[AssertionKind, str]]()
+        self._locations: dict[tuple[AssertionKind, str], str] = {}
 
     def add(self, assertions: Iterable[Assertion]) -> None:
         """Count a run that has seen these assertions."""

@@ -21,7 +21,7 @@ from .running.early_verdicts import EarlyVerdicts
 from .running.in_process import Here
 from .running.job import Job
 from .running.loop import work_off
-from .running.plan import Plan, ending_early
+from .running.plan import CampaignPlan, ending_early
 from .running.pool import Pool
 from .running.row import Row
 from .running.search_jobs import SearchJobs
@@ -97,7 +97,7 @@ class Search:
                 return
 
     def _jobs(self) -> Iterator[Job]:
-        for job in Plan(tests=(self._first,), seeds=self._series.seeds).left(()):
+        for job in CampaignPlan(tests=(self._first,), seeds=self._series.seeds).left(()):
             yield replace(job, directory=str(place(self._series.runs, self._campaign, job.test)))
 
     def _workers_pay_off(self) -> bool:

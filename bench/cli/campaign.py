@@ -28,7 +28,7 @@ from ..campaign.remembering.triage import Triage, triage_of
 from ..campaign.running.code_version import changes, code_of, names_of
 from ..campaign.running.early_verdicts import EarlyVerdicts
 from ..campaign.running.job import Job
-from ..campaign.running.plan import Plan
+from ..campaign.running.plan import CampaignPlan
 from ..campaign.running.pool import Limits, Pool
 from ..campaign.running.search_jobs import SearchJobs
 from ..campaign.running.store import PAGE, ROWS, About, Store, campaigns, create, read_about
@@ -137,7 +137,7 @@ def command(
         raise UsageError("--seeds and --for exclude each other: leave one out")
     for path in (junit, markdown):
         require_folder(path)
-    plan = Plan(
+    plan = CampaignPlan(
         tests=tuple(dict.fromkeys(wanted.tests)),
         seeds=None if time_for else seeds or wanted.seeds or SEEDS,
         seconds=time_for / SECOND if time_for else None,
@@ -222,7 +222,7 @@ def command(
     return worst(codes), lambda: _document(directory, plan, triage, interrupted)
 
 
-def _newest_failure(directory: Path, plan: Plan, tally: Tally) -> Path | None:
+def _newest_failure(directory: Path, plan: CampaignPlan, tally: Tally) -> Path | None:
     """The kept run that failed last, if possible one with an unknown cause. Without failures, another kept run."""
     kept = [
         ((group.failed, not group.known, row.at, row.number), where)
@@ -233,7 +233,7 @@ def _newest_failure(directory: Path, plan: Plan, tally: Tally) -> Path | None:
     return max(kept)[1] if kept else None
 
 
-def _document(directory: Path, plan: Plan, triage: Triage, interrupted: bool) -> Document:
+def _document(directory: Path, plan: CampaignPlan, triage: Triage, interrupted: bool) -> Document:
     return {
         "kind": "campaign",
         **tally_document(triage.tally, partial(stored_at, directory, plan)),
@@ -259,7 +259,7 @@ def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Co
     return read(Path(files[0]), {name: context.params[name] for name in given})
 
 
-def _first_seed(plan: Plan, resumed: Path | None, before: Memory) -> int:
+def _first_seed(plan: CampaignPlan, resumed: Path | None, before: Memory) -> int:
     """The first seed, if the user gave none. A campaign of a given length goes on after the seeds of the last one."""
     if resumed is not None:
         return read_about(resumed).plan.tests[0].test.seed
@@ -287,7 +287,7 @@ def _require_same(directory: Path, now: About) -> None:
         raise UsageError(f"{directory}: {change}: check out the recorded version, or leave out --resume to begin anew")
 
 
-def _without_fixed(plan: Plan) -> list[Job]:
+def _without_fixed(plan: CampaignPlan) -> list[Job]:
     """Campaigns of earlier releases did not store which fields the user had given. And the date moves on."""
     return [replace(job, fixed=(), test=replace(job.test, date=SEEDED)) for job in plan.tests]
 

@@ -19,7 +19,7 @@ from ..directories.directory import link_latest, place
 from ..driving.driver import Progress
 from ..driving.replay_command import replay_command
 from ..exits import INVALID, NOT_A_PASS, VALID
-from ..exploring.exploration import Plan, explore
+from ..exploring.exploration import Strategy, explore
 from ..exploring.problem import Bounds, Problem
 from ..exploring.traces import as_test, described
 from ..run import Recording
@@ -144,7 +144,7 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
     return INVALID
 
 
-def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Plan]:
+def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
     given = {name: options[name] for name in vars(Bounds()) if options[name] is not None}
     if "duplicates" in given:
         given["duplicates"] = _duplicates(given["duplicates"])
@@ -156,7 +156,7 @@ def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Plan]:
     problem = Problem(test, goals, kinds)
     has_more = not options["servers"] and usual.servers > servers
     search = options["search"] or ("breadth" if bounds else "both")
-    return problem, Plan(
+    return problem, Strategy(
         bounds=bounds,
         breadth=search != "walks",
         walks=0 if search == "breadth" else None,

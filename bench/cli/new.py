@@ -17,7 +17,7 @@ PYTEST: Final = "pytest"
 
 
 @dataclass(frozen=True)
-class Kind:
+class ProjectKind:
     """A kind of project: what is tested in it, and the commands to begin with."""
 
     about: str
@@ -25,7 +25,7 @@ class Kind:
 
 
 KINDS: Final = {
-    "service": Kind(
+    "service": ProjectKind(
         "an asyncio store on three replicas, with a bug",
         (
             "splitbrain run tested.py --faults partition --operations 20 --until-failure",
@@ -33,7 +33,7 @@ KINDS: Final = {
             PYTEST,
         ),
     ),
-    "server": Kind(
+    "server": ProjectKind(
         "a server with three replicas, and a client that asks them",
         (
             "splitbrain run registers.py --time 10s",
@@ -41,11 +41,11 @@ KINDS: Final = {
             PYTEST,
         ),
     ),
-    "c": Kind(
+    "c": ProjectKind(
         "one server in C, with the bug that the tutorial finds",
         ("cc -g -pthread -o kvd kvd.c", "splitbrain run kv.py --until-failure", "splitbrain explain"),
     ),
-    "compose": Kind(
+    "compose": ProjectKind(
         "an application in a compose file, with tests in shell",
         (
             "splitbrain run compose.yaml --world simulated --until-failure",
@@ -53,7 +53,7 @@ KINDS: Final = {
             "splitbrain run compose.yaml --world simulated -o REMOVE=after --seeds 10",
         ),
     ),
-    "maelstrom": Kind(
+    "maelstrom": ProjectKind(
         "a program that speaks Maelstrom's protocol",
         (
             'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --world simulated',
@@ -61,7 +61,7 @@ KINDS: Final = {
             PYTEST,
         ),
     ),
-    "nodes": Kind(
+    "nodes": ProjectKind(
         "nodes and clients written for the simulator",
         (
             "splitbrain run nodes.py --seeds 20",

@@ -34,7 +34,7 @@ LENGTHS: Final = (40, 150, 150, 400, 400, 1000)
 
 
 @dataclass(frozen=True)
-class Plan:
+class Strategy:
     """How to explore. Without `bounds`, the breadth-first search raises its bounds step by step, and walks have none.
 
     `first` are staged goals. `seconds` is processor time, `memory` is in bytes, and `wait` in nanoseconds. `walks` is
@@ -79,7 +79,7 @@ class Explored:
     """The last report of progress."""
 
 
-def explore(problem: Problem, plan: Plan, say: Callable[[str], None] = lambda _: None) -> Explored:
+def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambda _: None) -> Explored:
     """Search for a trace that breaks a goal. `say` gets the progress in words. Ctrl-C ends the search with a result.
 
     Raises UsageError for bounds beyond the fault model, and ContractError if the nodes do not start or share memory.
@@ -108,7 +108,7 @@ def explore(problem: Problem, plan: Plan, say: Callable[[str], None] = lambda _:
 
 
 class _Exploration:
-    def __init__(self, problem: Problem, plan: Plan, say: Callable[[str], None]) -> None:
+    def __init__(self, problem: Problem, plan: Strategy, say: Callable[[str], None]) -> None:
         self.result = Explored()
         self._problem, self._plan, self._listener = problem, plan, say
         self._end = process_time() + plan.seconds

@@ -41,7 +41,7 @@ from .steps import (
     LARGE,
     SMALL,
     Proposals,
-    Step,
+    Reduction,
     around,
     earlier_end,
     fewer_faults,
@@ -55,7 +55,7 @@ from .workers import Workers
 
 Cut = Callable[[Clues], Proposals]
 
-ROUNDS: Final[Sequence[tuple[Sequence[Step], int]]] = (
+ROUNDS: Final[Sequence[tuple[Sequence[Reduction], int]]] = (
     ((earlier_end,), 0),
     ((later_begin,), 4),
     (LARGE, 0),
@@ -128,7 +128,7 @@ class Search:
         (left,) = tee(tests, 1)  # which can be copied
         return any(self.fails(test, noise, partial(copy, left)) for test in left)
 
-    def improve(self, steps: Sequence[Step], noise: int) -> None:
+    def improve(self, steps: Sequence[Reduction], noise: int) -> None:
         """Give faults their times, and take these steps, one after the other."""
         if self.result is None:
             return
@@ -261,7 +261,7 @@ def renumbered(result: RunResult) -> RunResult:
     return result if search.result is None else search.result
 
 
-def _in_rounds(search: Search, result: RunResult, rounds: Sequence[tuple[Sequence[Step], int]]) -> None:
+def _in_rounds(search: Search, result: RunResult, rounds: Sequence[tuple[Sequence[Reduction], int]]) -> None:
     """The search where trials are cheap."""
     for steps, noise in rounds:
         if search.result is not None or search.first(chosen(result), noise):
@@ -307,7 +307,7 @@ def _first_attempts(clues: Clues) -> Iterator[tuple[Sequence[Test], int]]:
     yield wholes, OTHER_SEEDS
 
 
-def _of_test(step: Step) -> Cut:
+def _of_test(step: Reduction) -> Cut:
     return lambda clues: step(clues.run.test)
 
 
@@ -322,7 +322,7 @@ def _after_a_pass(begin: Callable[[], Proposals], answers: Sequence[bool]) -> It
             yield proposals.send(False)
 
 
-def _rounds_of_a_service(result: RunResult) -> Sequence[tuple[Sequence[Step], int]]:
+def _rounds_of_a_service(result: RunResult) -> Sequence[tuple[Sequence[Reduction], int]]:
     """The rounds for a service. Its events take ten times as long as those of nodes, so few tries fit in."""
     evidence = [each.operations for verdict in result.verdicts for each in verdict.evidence]
     focus = [partial(around, operations, result.record.started_at) for operations in evidence[:1] if operations]

@@ -30,7 +30,7 @@ from ..worlds.nodes.host import messages_of
 
 T = TypeVar("T")
 Proposals: TypeAlias = Generator[Test, bool, None]
-Step: TypeAlias = Callable[[Test], Proposals]
+Reduction: TypeAlias = Callable[[Test], Proposals]
 
 
 def earlier_end(test: Test) -> Proposals:
@@ -267,11 +267,18 @@ RENAMINGS: Final = 4
 """How many choices of other servers are tried for the requests that name removed ones."""
 PARTS: Final = 8
 """How many parts are as small as the larger steps get."""
-LARGE: Final[Sequence[Step]] = (much_fewer_faults, much_fewer_requests)
+LARGE: Final[Sequence[Reduction]] = (much_fewer_faults, much_fewer_requests)
 """What makes a test cheap to run."""
-SMALL: Final[Sequence[Step]] = (earlier_end, fewer_servers, fewer_faults, fewer_requests, fewer_clients, shorter_waits)
+SMALL: Final[Sequence[Reduction]] = (
+    earlier_end,
+    fewer_servers,
+    fewer_faults,
+    fewer_requests,
+    fewer_clients,
+    shorter_waits,
+)
 """What leaves little of it."""
-FINE: Final[Sequence[Step]] = (
+FINE: Final[Sequence[Reduction]] = (
     fewer_keys, shorter_faults, fewer_old_messages, simpler_faults, simpler_values, shorter_texts, rounder_times
 )  # fmt: skip
 """What makes the rest easy to read."""

@@ -82,7 +82,7 @@ def permits(text: str) -> Model:
     return _lock(words, make) if comma else make()
 
 
-class Kind(Struct, frozen=True):
+class ModelKind(Struct, frozen=True):
     """How to make a model: `make()`, or `told(text)` with the text after its name, as in `register:0`.
 
     `home` names the function that makes it, `suits` that which says whether the answers of a history can be those of
@@ -99,32 +99,38 @@ class Kind(Struct, frozen=True):
         return model
 
 
-MODELS: Final[Mapping[str, Kind]] = {
-    "register": Kind(".registers:register", holding(".registers:register"), ".model_inference:register"),
-    "cas-register": Kind(".registers:cas_register", holding(".registers:cas_register"), ".model_inference:register"),
-    "kv": Kind(".key_values:kv", holding(".key_values:kv_holding"), ".model_inference:kv"),
-    "set": Kind(".grow_only_sets:grow_only_set", None, ".model_inference:elements"),
-    "counter": Kind(".counters:counter", holding(".counters:counter", integer=True), ".model_inference:sums"),
-    "queue": Kind(".queues:queue", None, ".model_inference:single_elements"),
-    "unordered-queue": Kind(".bag:unordered_queue"),
-    "stack": Kind(".stacks:stack", None, ".model_inference:anything"),
-    "priority-queue": Kind(
+MODELS: Final[Mapping[str, ModelKind]] = {
+    "register": ModelKind(".registers:register", holding(".registers:register"), ".model_inference:register"),
+    "cas-register": ModelKind(
+        ".registers:cas_register", holding(".registers:cas_register"), ".model_inference:register"
+    ),
+    "kv": ModelKind(".key_values:kv", holding(".key_values:kv_holding"), ".model_inference:kv"),
+    "set": ModelKind(".grow_only_sets:grow_only_set", None, ".model_inference:elements"),
+    "counter": ModelKind(".counters:counter", holding(".counters:counter", integer=True), ".model_inference:sums"),
+    "queue": ModelKind(".queues:queue", None, ".model_inference:single_elements"),
+    "unordered-queue": ModelKind(".bag:unordered_queue"),
+    "stack": ModelKind(".stacks:stack", None, ".model_inference:anything"),
+    "priority-queue": ModelKind(
         ".priority_queues:priority_queue", lambda text: resolve(".priority_queues:priority_queue", __package__)(text)
     ),
-    "mutex": Kind(".mutexes:mutex", lock(".mutexes:mutex", ".locks:mutex_of_anybody"), ".model_inference:no_fences"),
-    "reentrant-mutex": Kind(".locks:reentrant_mutex", lock(".locks:reentrant_mutex")),
-    "fenced-mutex": Kind(".locks:fenced_mutex", lock(".locks:fenced_mutex"), ".model_inference:fences"),
-    "semaphore": Kind(".locks:unknown_semaphore", permits),
-    "versioned": Kind(".versioned:versioned", holding(".versioned:versioned"), ".model_inference:versioned"),
-    "objects": Kind(".object_stores:object_store", holding(".object_stores:object_store"), ".model_inference:tagged"),
-    "versioned-register": Kind(".versioned_register:versioned_register", None, ".versioned_register:suits"),
-    "multi-register": Kind(".multi_register:multi_register", None, ".model_inference:transactions"),
-    "transactions": Kind(".transactions:transactions", None, ".model_inference:anything"),
-    "bank": Kind(".bank_inference:bank_of", bank, ".model_inference:anything"),
-    "rmw-register": Kind(
+    "mutex": ModelKind(
+        ".mutexes:mutex", lock(".mutexes:mutex", ".locks:mutex_of_anybody"), ".model_inference:no_fences"
+    ),
+    "reentrant-mutex": ModelKind(".locks:reentrant_mutex", lock(".locks:reentrant_mutex")),
+    "fenced-mutex": ModelKind(".locks:fenced_mutex", lock(".locks:fenced_mutex"), ".model_inference:fences"),
+    "semaphore": ModelKind(".locks:unknown_semaphore", permits),
+    "versioned": ModelKind(".versioned:versioned", holding(".versioned:versioned"), ".model_inference:versioned"),
+    "objects": ModelKind(
+        ".object_stores:object_store", holding(".object_stores:object_store"), ".model_inference:tagged"
+    ),
+    "versioned-register": ModelKind(".versioned_register:versioned_register", None, ".versioned_register:suits"),
+    "multi-register": ModelKind(".multi_register:multi_register", None, ".model_inference:transactions"),
+    "transactions": ModelKind(".transactions:transactions", None, ".model_inference:anything"),
+    "bank": ModelKind(".bank_inference:bank_of", bank, ".model_inference:anything"),
+    "rmw-register": ModelKind(
         ".rmw_registers:rmw_register", holding(".rmw_registers:rmw_register"), ".model_inference:modified"
     ),
-    "cas-register0": Kind(".knossos:cas_register0"),
+    "cas-register0": ModelKind(".knossos:cas_register0"),
 }
 """In the order in which they are tried on a history."""
 

@@ -53,7 +53,7 @@ _NUMBER: Final = re.compile(r"(?<![A-Za-z])(?=[a-f]*[0-9])[0-9a-f]+(?![g-z])|[0-
 """A hexadecimal or a decimal number."""
 
 
-class Step(NamedTuple):
+class FileStep(NamedTuple):
     """A call that a server is about to make. Paths begin in the server's directory."""
 
     call: Call
@@ -89,8 +89,8 @@ class Point(NamedTuple):
     """A server is about to take `step`. `earlier` is the step that the site names before it, if there is one."""
 
     site: str
-    step: Step
-    earlier: Step | None = None
+    step: FileStep
+    earlier: FileStep | None = None
 
     @property
     def place(self) -> str:
@@ -106,11 +106,11 @@ class Point(NamedTuple):
         return f"{self.step.call} {self.step.files}"
 
 
-def step_of(details: bytes) -> tuple[Step, Extent]:
+def step_of(details: bytes) -> tuple[FileStep, Extent]:
     """The step of a disk before which the tracer asks whether to stop (points.hpp)."""
     *words, data = details.split(b"\0", 6)
     call, flag, path, new_path, start, count = (word.decode(errors="replace") for word in words)
-    step = Step(cast(Call, call), path, new_path, call == "write" and bool(flag), call == "sync" and bool(flag))
+    step = FileStep(cast(Call, call), path, new_path, call == "write" and bool(flag), call == "sync" and bool(flag))
     return step, Extent(int(start), int(count), data)
 
 
@@ -147,7 +147,7 @@ def without_numbers(path: str) -> str:
 class _Rare(NamedTuple):
     time: int
     name: str
-    step: Step
+    step: FileStep
 
 
 class Sites:
@@ -162,7 +162,7 @@ class Sites:
         self._destruction: _Rare | None = None
         """The last step that destroyed data, until the second sync after it."""
         self._syncs = 0
-        self._last = Step("sync", ""), 0
+        self._last = FileStep("sync", ""), 0
         """The last step, and its time."""
         self._part = 1
         """The number of the last write in its record."""
@@ -171,7 +171,7 @@ class Sites:
         step, _ = step_of(details)
         return self.point(step, time)
 
-    def point(self, step: Step, time: int) -> Point:
+    def point(self, step: FileStep, time: int) -> Point:
         """The point before the server's next step. The time is that of its own clock (nanoseconds)."""
         (last, last_time), self._last = self._last, (step, time)
         continues = step.call == last.call == "write" and step.path == last.path and time - last_time < AT_ONCE
@@ -197,7 +197,7 @@ class Sites:
         self._recent.append(rare)
         return _after(before, rare.name, step)
 
-    def _kind_of_write(self, step: Step, time: int) -> str:
+    def _kind_of_write(self, step: FileStep, time: int) -> str:
         """`write1` and `write2` are the first writes to an empty file, and `rewrite` comes after a long time."""
         count, last = (0, time) if step.is_empty else self._writes.get(step.path, (FIRST_WRITES, time - 2 * SELDOM))
         self._writes[step.path] = count + 1, time
@@ -210,7 +210,7 @@ class Sites:
         together = (each for each in reversed(self._recent) if rare.time - each.time < TOGETHER)
         return next((each for each in together if _are_near(each.step.path, rare.step.path)), None)
 
-    def _before_sync(self, step: Step) -> Point:
+    def _before_sync(self, step: FileStep) -> Point:
         destruction = self._destruction
         self._syncs += 1
         if destruction is not None and self._syncs == 1:
@@ -221,7 +221,7 @@ class Sites:
         return Point(f"sync {step.files}", step)
 
 
-def _after(rare: _Rare | None, name: str, step: Step) -> Point:
+def _after(rare: _Rare | None, name: str, step: FileStep) -> Point:
     return Point(f"> {name}", step) if rare is None else Point(f"{rare.name} > {name}", step, rare.step)
 
 

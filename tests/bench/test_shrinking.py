@@ -19,7 +19,7 @@ from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.layout import Bracketed, folded
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.bench.shrinking.steps import (
-    Step,
+    Reduction,
     fewer_clients,
     fewer_faults,
     fewer_requests,
@@ -49,7 +49,7 @@ def smallest() -> dict[str, RunResult]:
     return found
 
 
-def simplest(step: Step, test: Test, fails: Callable[[Test], bool]) -> Test:
+def simplest(step: Reduction, test: Test, fails: Callable[[Test], bool]) -> Test:
     """What a step comes to."""
     proposals = step(test)
     proposal = next(proposals, None)

@@ -12,7 +12,7 @@ from stored_plans import stored
 
 from splitbrain import Test, run
 from splitbrain.bench.driving.preparation import prepare
-from splitbrain.bench.exploring.exploration import Plan, explore
+from splitbrain.bench.exploring.exploration import Strategy, explore
 from splitbrain.bench.exploring.problem import Problem
 from splitbrain.bench.exploring.traces import as_test
 from splitbrain.bench.inquiry.rerun import observed
@@ -110,7 +110,7 @@ def test_the_story_of_the_smallest_run_is_true(name: str, told: str, tmp_path: P
 @pytest.mark.slow
 def test_the_result_of_a_quorum_is_not_credited_to_its_last_server(tmp_path: Path) -> None:
     problem = Problem(Test(system="quorum_register:system", seed=0, clients=2, keys=1), kinds=["read", "write"])
-    failed = explore(problem, Plan(breadth=False, walks=500)).failed
+    failed = explore(problem, Strategy(breadth=False, walks=500)).failed
     assert failed is not None
     result = run(as_test(failed), tmp_path / "run")
     assert_true(result)

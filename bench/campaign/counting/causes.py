@@ -12,7 +12,7 @@ from splitbrain.reports.cause import finder_of
 from ..running.row import Row
 from .explanation import Explanation, explanation_of
 from .statuses import Status
-from .tally import Group, Kind, Symptom, Tally
+from .tally import Group, KindOfTest, Symptom, Tally
 
 NETWORK: Final = {"partition", "pause", "messages", "old-messages", "packets", "links", "cpu", "clients"}
 """Faults that only lose, delay or repeat messages, by the first word of their family."""
@@ -81,7 +81,7 @@ class Cause:
         return sum(part.group.repeats for part in self.parts)
 
     @property
-    def kinds(self) -> Counter[Kind]:
+    def kinds(self) -> Counter[KindOfTest]:
         return _sum(part.group.kinds for part in self.parts)
 
     @property

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ...directories.directory import place
 from ...directories.names import REPORT, SMALLEST, TEST
 from ..running.job import Job
-from ..running.plan import Plan
+from ..running.plan import CampaignPlan
 from ..running.row import Row
 from ..running.store import held_place
 from .causes import anomaly_of
@@ -33,7 +33,7 @@ class Keeping:
     """Plans the jobs that keep `examples` runs of each symptom and shrink the first, `at_once` at a time."""
 
     directory: Path
-    plan: Plan
+    plan: CampaignPlan
     tally: Tally
     examples: int
     shrink_seconds: float
@@ -88,14 +88,14 @@ class Keeping:
             yield replace(job, directory=str(where), coverage=False, shrink_seconds=seconds)
 
 
-def place_of(directory: Path, plan: Plan, row: Row) -> Path:
+def place_of(directory: Path, plan: CampaignPlan, row: Row) -> Path:
     """Where the run is kept, if it is."""
     if row.directory:
         return directory / row.directory
     return place(directory.parent, directory.name, plan.job_of(row).test)
 
 
-def stored_at(directory: Path, plan: Plan, row: Row) -> Path:
+def stored_at(directory: Path, plan: CampaignPlan, row: Row) -> Path:
     """Where the run can be read: where it is kept, or where it is held if the campaign was interrupted before that."""
     kept, held = place_of(directory, plan, row), held_place(directory, row.number)
     return held if held.is_dir() and not (kept / REPORT).exists() else kept
@@ -108,7 +108,7 @@ def put_in_place(row: Row, where: Path) -> None:
         Path(row.directory).rename(where)
 
 
-def remove_others(directory: Path, plan: Plan, tally: Tally) -> None:
+def remove_others(directory: Path, plan: CampaignPlan, tally: Tally) -> None:
     """Remove runs that are no example any more: others of the same symptom are easier to understand."""
     wanted = {place_of(directory, plan, row) for group in tally.groups.values() for row in group.examples}
     for path in [each.parent for each in directory.glob(f"*/{TEST}")]:

@@ -5,7 +5,7 @@ from typing import Final
 
 from splitbrain.reports.words import counted, plain
 
-from .tally import Kind, Tally
+from .tally import KindOfTest, Tally
 
 ONE_IN: Final = 5
 """One in so many runs may be inconclusive."""
@@ -20,7 +20,7 @@ def objection_to(tally: Tally) -> str:
     if not tally.count:
         return "nothing was tested"
     groups = (group for group in tally.groups.values() if group.is_inconclusive and not group.known)
-    unexcused = sum((group.kinds for group in groups), Counter[Kind]())
+    unexcused = sum((group.kinds for group in groups), Counter[KindOfTest]())
     for kind, grades in sorted(tally.kinds.items()):
         runs = f"{counted(grades.total(), 'run')} of {_name(tally, kind)}"
         if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
@@ -32,7 +32,7 @@ def objection_to(tally: Tally) -> str:
     return ""
 
 
-def _name(tally: Tally, kind: Kind) -> str:
+def _name(tally: Tally, kind: KindOfTest) -> str:
     """The system, and the rest of the kind if the system has several."""
     has_others = sum(each.system == kind.system for each in tally.kinds) > 1
     return plain(", ".join(filter(None, (tally.name_of(kind.system), *(kind[1:] if has_others else ())))))

@@ -28,7 +28,7 @@ GRADES: Final = ("valid", "invalid", "unknown", "inert", "vacuous", "crashed")
 """The columns that every table has. Others come with the first test that needs them."""
 
 
-class Kind(NamedTuple):
+class KindOfTest(NamedTuple):
     """What the tests of one line of the table have in common."""
 
     system: str
@@ -104,7 +104,7 @@ class Group:
     is_old: bool = False
     """In the first campaign of a name, a symptom is neither new nor old."""
     known: bool = False
-    kinds: Counter[Kind] = field(default_factory=Counter)
+    kinds: Counter[KindOfTest] = field(default_factory=Counter)
     """How many runs of each kind of test failed in this way."""
     tests: Counter[int] = field(default_factory=Counter)
     """The same for each test of the plan, by its place there."""
@@ -147,7 +147,7 @@ class Tally:
         variants: Sequence[str] = (),
         names: Mapping[str, str] | None = None,
     ) -> None:
-        self.kinds: dict[Kind, Counter[str]] = {}
+        self.kinds: dict[KindOfTest, Counter[str]] = {}
         self.groups: dict[Symptom, Group] = {}
         self.runs: dict[int, Runs] = {}
         """For each test of the plan, by its place there."""
@@ -273,8 +273,8 @@ class Tally:
 
     @property
     def headings(self) -> tuple[str, ...]:
-        """The fields of `Kind` that the table shows: the options only if a test has some."""
-        return Kind._fields if any(kind.options for kind in self.kinds) else Kind._fields[:-1]
+        """The fields of `KindOfTest` that the table shows: the options only if a test has some."""
+        return KindOfTest._fields if any(kind.options for kind in self.kinds) else KindOfTest._fields[:-1]
 
     def variants(self, system: str) -> dict[str, Counter[str]]:
         """The grades of a system's tests, by their options."""
@@ -293,11 +293,11 @@ class Tally:
         """The groups, in the order in which people want to see them."""
         return iter(sorted(self.groups.values(), key=lambda group: group.rank))
 
-    def _kind_of(self, row: Row) -> tuple[int, Kind]:
+    def _kind_of(self, row: Row) -> tuple[int, KindOfTest]:
         """The place of a row's test in the plan, and its kind."""
         place = row.number % (len(self._variants) or 1)
         options = self._variants[place] if self._variants else variant(row.bug, row.options)
-        return place, Kind(row.system, row.workload, row.faults, options)
+        return place, KindOfTest(row.system, row.workload, row.faults, options)
 
     def _add_symptom(self, row: Row, *, is_test: bool) -> Group | None:
         symptom, (place, kind) = Symptom.of(row), self._kind_of(row)

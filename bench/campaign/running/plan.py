@@ -21,7 +21,7 @@ SHOWN: Final = ("system", "workload", "faults", "bug", "options")
 """The fields of a test that a campaign's table always shows."""
 
 
-class Plan(msgspec.Struct, frozen=True, kw_only=True):
+class CampaignPlan(msgspec.Struct, frozen=True, kw_only=True):
     """The `tests` take turns: each with its own seed first, then each with the next seed, and so on.
 
     That ends after so many `seeds`, or after so many `seconds` of work; None for no such limit.
@@ -44,7 +44,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
             ", ".join(filter(None, (variant(each.bug, each.options), *_differences(each, tests)))) for each in tests
         ]
 
-    def from_seed(self, seed: int) -> "Plan":
+    def from_seed(self, seed: int) -> "CampaignPlan":
         """The same plan, in which all tests begin with this seed."""
         return replace(self, tests=tuple(replace(job, test=replace(job.test, seed=seed)) for job in self.tests))
 

@@ -30,7 +30,7 @@ from splitbrain.support.file_lock import try_lock
 from ...directories.kept_runs import decoded
 from ...directories.names import CAMPAIGN
 from ...worlds.provenance import Provenance
-from .plan import Plan
+from .plan import CampaignPlan
 from .row import VERSION, Repeat, Row
 
 PAGE: Final = "index.html"
@@ -56,7 +56,7 @@ class About(Labels, frozen=True, kw_only=True):
     """The content of `campaign.json`. `provenance` has what the tests of each system depend on."""
 
     version: int = VERSION
-    plan: Plan
+    plan: CampaignPlan
     provenance: Mapping[str, Provenance]
 
 

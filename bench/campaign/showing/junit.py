@@ -10,7 +10,7 @@ from splitbrain.reports.words import plain, printable
 
 from ..counting.causes import Cause
 from ..counting.statuses import Status
-from ..counting.tally import Kind
+from ..counting.tally import KindOfTest
 from ..remembering.memory import Remembered
 from ..remembering.triage import Triage
 from .words import absence, counted_name, is_tolerated, mark, repeated
@@ -45,7 +45,7 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False) -> str:
     return tostring(suites, encoding="unicode") + "\n"
 
 
-def _of_kind(kind: Kind, system: str, runs: int) -> Element:
+def _of_kind(kind: KindOfTest, system: str, runs: int) -> Element:
     case = Element("testcase", classname=plain(system), name=plain(", ".join(filter(None, kind[1:]))))
     SubElement(case, "system-out").text = f"{runs} valid"
     return case

@@ -20,7 +20,7 @@ from ..counting.examples import place_of
 from ..counting.tally import Tally
 from ..remembering.memory import tone_of
 from ..remembering.triage import Absent, Triage
-from ..running.plan import Plan
+from ..running.plan import CampaignPlan
 from ..running.row import Row
 from ..running.store import PAGE, read_rows
 from .words import (
@@ -44,7 +44,7 @@ PARTS: Final = 60
 
 
 def overview(
-    directory: Path, plan: Plan, triage: Triage, spent: str, origin: str, shrinking: Callable[[Row], str]
+    directory: Path, plan: CampaignPlan, triage: Triage, spent: str, origin: str, shrinking: Callable[[Row], str]
 ) -> view.Overview:
     """The page of a campaign. `spent` is its length in words, and `origin` says which code ran it.
 
@@ -92,7 +92,9 @@ def _without_causes(tally: Tally) -> str:
     return "No test failed" if tally.groups else "All tests passed" if tally.count else "No test has ended"
 
 
-def _variant(plan: Plan, options: str, grades: Counter[str], cards: Sequence[tuple[Cause, view.Cause]]) -> view.Variant:
+def _variant(
+    plan: CampaignPlan, options: str, grades: Counter[str], cards: Sequence[tuple[Cause, view.Cause]]
+) -> view.Variant:
     """The tests of a system with these options. `cards` are those of all causes of the system."""
     variants = plan.variants
     own, shared, known, failed = [], [], 0, 0
@@ -109,7 +111,7 @@ def _variant(plan: Plan, options: str, grades: Counter[str], cards: Sequence[tup
 
 
 def _card(
-    directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int, shrinking: Callable[[Row], str]
+    directory: Path, plan: CampaignPlan, triage: Triage, cause: Cause, number: int, shrinking: Callable[[Row], str]
 ) -> view.Cause:
     shown = cause.explanation
     violation = None if shown.results is None else shown.results.violation
@@ -152,7 +154,7 @@ def _card(
     )
 
 
-def _facts(plan: Plan, triage: Triage, cause: Cause, unfinished: str) -> Iterator[tuple[str, str]]:
+def _facts(plan: CampaignPlan, triage: Triage, cause: Cause, unfinished: str) -> Iterator[tuple[str, str]]:
     runs = sum(triage.tally.runs[place].count for place in cause.tests if place in triage.tally.runs)
     workloads = ", ".join(sorted({kind.workload for kind in cause.kinds}))
     chosen = "; ".join(sorted({kind.faults for kind in cause.kinds}))
@@ -170,7 +172,7 @@ def _facts(plan: Plan, triage: Triage, cause: Cause, unfinished: str) -> Iterato
         yield "Example", _size(plan, cause, unfinished)
 
 
-def _size(plan: Plan, cause: Cause, unfinished: str) -> str:
+def _size(plan: CampaignPlan, cause: Cause, unfinished: str) -> str:
     """How far the example was shrunk, or why it was not. `unfinished` is the reason that shrinking itself gives."""
     shown = cause.explanation
     if shown.results is not None and shown.recorded_size is not None:

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.reports.assertions import MAY_BE_LOST, Assertion, Kind, run_sentence
+from splitbrain.reports.assertions import MAY_BE_LOST, Assertion, AssertionKind, run_sentence
 from splitbrain.reports.record import Finding
 from splitbrain.reports.server_record import LogLine
 from splitbrain.reports.words import clipped
@@ -47,7 +47,7 @@ class Collector:
         """Files below it are shown by their relative paths."""
         self._lock = threading.Lock()
         self._streams: dict[tuple[str, str], _Stream] = {}
-        self._assertions: dict[tuple[Kind, str], Assertion] = {}
+        self._assertions: dict[tuple[AssertionKind, str], Assertion] = {}
         self._sources: set[str] = set()
         """The files that have the listed assertions."""
         self._findings: dict[str, Finding] = {}

@@ -11,7 +11,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from splitbrain.reports.assertions import Kind
+from splitbrain.reports.assertions import AssertionKind
 from splitbrain.reports.words import clipped
 
 ASSERTION: Final = "antithesis_assert"
@@ -54,7 +54,7 @@ class Evaluation(msgspec.Struct, frozen=True):
             raise ValueError("`condition` must be true or false")
 
     @property
-    def kind(self) -> Kind:
+    def kind(self) -> AssertionKind:
         if self.assert_type == "reachability":
             is_wanted = self.condition if self.must_hit is None else self.must_hit
             return "reachable" if is_wanted else "unreachable"

@@ -45,7 +45,7 @@ Offsets: TypeAlias = dict[str, int]
 Messages: TypeAlias = dict[str, list[tuple[int, Any]] | None]
 
 
-class Kind(NamedTuple):
+class RequestKind(NamedTuple):
     """One kind of operation: the request's body, the fields that the reply to it has, and what these say. `wrong` says
     what these must not be, `odd` what is strange about them and does no harm; "" if there is nothing."""
 
@@ -186,66 +186,66 @@ def _elements(found: list[Any] | None) -> tuple[Value, ...]:
     return tuple({canonical(each): each for each in map(plain, found or ())}.values())
 
 
-def _read_set(field: str) -> Kind:
+def _read_set(field: str) -> RequestKind:
     """A read of a set, which the reply has in that field. Maelstrom lets it pass if that has an element twice."""
 
     def twice(reply: Body) -> str:
         several = len(_elements(reply[field])) < len(reply[field] or ())
         return f"{field} of read_ok has an element more than once" if several else ""
 
-    return Kind(lambda op: {"type": "read"}, {field: Many}, lambda op, reply: _elements(reply[field]), odd=twice)
+    return RequestKind(lambda op: {"type": "read"}, {field: Many}, lambda op, reply: _elements(reply[field]), odd=twice)
 
 
-TRANSACTION = Kind(
+TRANSACTION = RequestKind(
     lambda op: {"type": "txn", "txn": op.input},
     {"txn": list[tuple[str, Any, Any]]},
     lambda op, reply: plain([*map(_or_nothing, reply["txn"])]),
     _another,
 )
 COUNTER = {
-    "add": Kind(lambda op: {"type": "add", "delta": op.input}),
-    "read": Kind(lambda op: {"type": "read"}, {"value": int}, lambda op, reply: int(reply["value"])),
+    "add": RequestKind(lambda op: {"type": "add", "delta": op.input}),
+    "read": RequestKind(lambda op: {"type": "read"}, {"value": int}, lambda op, reply: int(reply["value"])),
 }
-REQUESTS: Mapping[str, Mapping[str, Kind]] = {
+REQUESTS: Mapping[str, Mapping[str, RequestKind]] = {
     "echo": {
-        "ping": Kind(
+        "ping": RequestKind(
             lambda op: {"type": "echo", "echo": op.input}, {"echo": Any}, lambda op, reply: plain(reply["echo"])
         ),
     },
     "unique_ids": {
-        "generate": Kind(lambda op: {"type": "generate"}, {"id": Any}, lambda op, reply: plain(reply["id"])),
+        "generate": RequestKind(lambda op: {"type": "generate"}, {"id": Any}, lambda op, reply: plain(reply["id"])),
     },
     "broadcast": {
-        "add": Kind(lambda op: {"type": "broadcast", "message": op.input}),
+        "add": RequestKind(lambda op: {"type": "broadcast", "message": op.input}),
         "read": _read_set("messages"),
     },
     "g_set": {
-        "add": Kind(lambda op: {"type": "add", "element": op.input}),
+        "add": RequestKind(lambda op: {"type": "add", "element": op.input}),
         "read": _read_set("value"),
     },
     "g_counter": COUNTER,
     "pn_counter": COUNTER,
     "lin_kv": {
-        "read": Kind(
+        "read": RequestKind(
             lambda op: {"type": "read", "key": _number(op.key)}, {"value": Any}, lambda op, reply: plain(reply["value"])
         ),
-        "write": Kind(lambda op: {"type": "write", "key": _number(op.key), "value": op.input}),
-        "cas": Kind(_swap, output=lambda op, reply: True),
+        "write": RequestKind(lambda op: {"type": "write", "key": _number(op.key), "value": op.input}),
+        "cas": RequestKind(_swap, output=lambda op, reply: True),
     },
     **{name: {"txn": TRANSACTION} for name in ("txn_list_append", "txn_rw_register", *TRANSACTIONAL)},
     "maelstrom_kafka": {
-        "send": Kind(
+        "send": RequestKind(
             lambda op: {"type": "send", "key": _log(op.key), "msg": op.input},
             {"offset": int},
             lambda op, reply: int(reply["offset"]),
         ),
-        "poll": Kind(
+        "poll": RequestKind(
             lambda op: {"type": "poll", "offsets": _offsets(op)},
             {"msgs": Messages},
             lambda op, reply: _answered(dict(_logs(op)), reply["msgs"], []),
         ),
-        "commit": Kind(lambda op: {"type": "commit_offsets", "offsets": _offsets(op)}),
-        "committed": Kind(
+        "commit": RequestKind(lambda op: {"type": "commit_offsets", "offsets": _offsets(op)}),
+        "committed": RequestKind(
             lambda op: {"type": "list_committed_offsets", "keys": [*map(_log, _logs(op))]},
             {"offsets": Offsets},
             lambda op, reply: _answered(_logs(op), reply["offsets"], 0),

@@ -16,7 +16,7 @@ from splitbrain.systems.running.images import login_of
 from splitbrain.systems.running.settings import settings_of
 
 from .guardian import Guardian
-from .ledger import Ledger, Step
+from .ledger import Ledger, LedgerStep
 
 LONG: Final = 120
 
@@ -46,7 +46,7 @@ def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
     return not result.problems and not changes
 
 
-def _undone(step: Step) -> str:
+def _undone(step: LedgerStep) -> str:
     """The undo itself, unless it is a long script, as those of partitions between containers are."""
     command = shown(step.undo)
     return f"ran {command}" if len(command) < LONG else f"undid {step.name}"

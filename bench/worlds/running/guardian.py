@@ -31,7 +31,7 @@ from .containers.differences import Difference
 from .containers.locator import Locator
 from .containers.snapshot import Inspector
 from .contexts import pinned
-from .ledger import Ledger, Step
+from .ledger import Ledger, LedgerStep
 from .observers import reason_of
 from .shell import Result, execute
 
@@ -53,7 +53,7 @@ class Request(msgspec.Struct, frozen=True):
 
     number: int
     verb: Verb
-    steps: tuple[Step, ...]
+    steps: tuple[LedgerStep, ...]
 
 
 class Guardian:
@@ -68,7 +68,7 @@ class Guardian:
         self._environment = {name: value for name, value in variables.items() if value is not None}
         self._turns = {node: threading.Lock() for node in ("", *run.cluster.nodes)}
         self._inspector = Inspector(self._cluster, self._environment)
-        self._undone: set[Step] = set()
+        self._undone: set[LedgerStep] = set()
         self._ended = inf
 
     @property
@@ -76,11 +76,11 @@ class Guardian:
         """Whether `restore` was called. No fault begins after that."""
         return self._ended < inf
 
-    def begin(self, steps: Sequence[Step]) -> Result:
+    def begin(self, steps: Sequence[LedgerStep]) -> Result:
         """Write down each step's undo, then run its command."""
         return self._each(self._begin, steps)
 
-    def undo(self, steps: Sequence[Step]) -> Result:
+    def undo(self, steps: Sequence[LedgerStep]) -> Result:
         """Run the undo of the steps that are in force. A command that failed may have had its effect, so it counts."""
         if steps and (problem := self._inspector.other_engine()):
             return Result((self._cluster.masked(problem),))
@@ -89,7 +89,7 @@ class Guardian:
         batches = [[step for step in steps[::-1] if step not in in_turn], *([step] for step in in_turn)]
         return _joined([self._each(self._undo, batch) for batch in batches])
 
-    def settle(self, steps: Sequence[Step]) -> Result:
+    def settle(self, steps: Sequence[LedgerStep]) -> Result:
         """Note that the nodes of these steps answer again.
 
         If an undo has failed, its container must run too: the command may have hit one that clients do not see.
@@ -99,11 +99,11 @@ class Guardian:
                 self._ledger.settle(step)
         return Result()
 
-    def fetch(self, steps: Sequence[Step]) -> Result:
+    def fetch(self, steps: Sequence[LedgerStep]) -> Result:
         """Run commands that change nothing."""
         return self._each(lambda step: self._execute(step, step.command, lambda seconds: seconds > RETURN), steps)
 
-    def restore(self, _: Sequence[Step] = ()) -> Result:
+    def restore(self, _: Sequence[LedgerStep] = ()) -> Result:
         """Undo all faults, remove the run's data, and compare the containers with those at the start.
 
         After a problem the ledger stays for another try. After a difference it stays until the user has been told.
@@ -148,14 +148,14 @@ class Guardian:
         with self._ledger.locked("commands", wait=False):
             pass
 
-    def _address(self, step: Step) -> int:
+    def _address(self, step: LedgerStep) -> int:
         """The first address that the container of the step's node had at the start, as a number; 0 if none is known."""
         state = self._run.before.states.get(step.node)
         with suppress(ValueError):
             return int(ip_address(state.addresses[0])) if state and state.addresses else 0
         return 0
 
-    def _each(self, act: Callable[[Step], Result], steps: Sequence[Step]) -> Result:
+    def _each(self, act: Callable[[LedgerStep], Result], steps: Sequence[LedgerStep]) -> Result:
         def at(node: str) -> list[Result]:
             with self._turns[node]:
                 return [act(step) for step in steps if step.node == node]
@@ -164,7 +164,7 @@ class Guardian:
             results = [each for some in pool.map(at, dict.fromkeys(step.node for step in steps)) for each in some]
         return _joined(results)
 
-    def _begin(self, step: Step) -> Result:
+    def _begin(self, step: LedgerStep) -> Result:
         def too_long(seconds: float) -> bool:
             # A probed command (no node) has no limit. Without an undo it is never stopped: it may repair its fault.
             return bool((step.node and seconds > COMMAND) or (step.undo and time.monotonic() > self._ended + GRACE))
@@ -176,7 +176,7 @@ class Guardian:
         with self._ledger.lock_of_commands() as lock:
             return self._execute(step, step.command, too_long, lock if step.node else None)
 
-    def _undo(self, step: Step) -> Result:
+    def _undo(self, step: LedgerStep) -> Result:
         if (self.ended and step in self._undone) or step not in self._ledger.steps():
             return Result()
         if any(f"{{{name}" in word for name in self._missing for word in step.undo):
@@ -189,7 +189,7 @@ class Guardian:
         return result
 
     def _execute(
-        self, step: Step, command: Sequence[str], too_long: Callable[[float], bool], lock: IO[str] | None = None
+        self, step: LedgerStep, command: Sequence[str], too_long: Callable[[float], bool], lock: IO[str] | None = None
     ) -> Result:
         words = [self._cluster.unmasked(word) for word in command]
         environment = pinned(self._environment, self._run.contexts, self._ledger.directory)

@@ -15,7 +15,7 @@ import msgspec
 from ..processes.launch import search_path
 from . import guardian
 from .guardian import Request, Verb
-from .ledger import Ledger, Step
+from .ledger import Ledger, LedgerStep
 from .shell import Result
 
 GONE: Final = Result(("the guardian, the process that runs the commands, has ended",))
@@ -41,7 +41,7 @@ class GuardianLine:
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
-    def ask(self, verb: Verb, steps: Sequence[Step] = ()) -> Future[Result]:
+    def ask(self, verb: Verb, steps: Sequence[LedgerStep] = ()) -> Future[Result]:
         """Call a method of the guardian. The result is GONE if the guardian ends before it answers."""
         future: Future[Result] = Future()
         with self._lock:

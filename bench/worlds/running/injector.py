@@ -25,7 +25,7 @@ from ...definition.probe import Probe
 from ...definition.test import Test
 from ..actions import FailedOver, FaultsOver, Injected, Lost, Report, Undone
 from .guardian_connection import GuardianLine
-from .ledger import Step
+from .ledger import LedgerStep
 from .observers import CALM, SILENT, Observers, Symptom
 from .plan import VERBS, left_out
 from .steps import probe_step
@@ -56,7 +56,7 @@ class Surroundings:
     observers: Observers
     now: Callable[[], int]
     tell: Callable[[Report | BaseException], None]
-    steps: Callable[[Unit], list[Step]]
+    steps: Callable[[Unit], list[LedgerStep]]
     locate: Callable[[], None]
 
 
@@ -216,7 +216,7 @@ class CommandInjector:
         else:
             self._pass("stop", fault.unit)
 
-    def _see(self, unit: Unit, steps: Sequence[Step], since: int) -> list[Symptom]:
+    def _see(self, unit: Unit, steps: Sequence[LedgerStep], since: int) -> list[Symptom]:
         """Wait for the fault's symptoms. A kill or a pause must silence its own node. A cut may have any symptom."""
 
         def symptoms() -> list[Symptom]:
@@ -284,7 +284,7 @@ class CommandInjector:
                 lengths.append(self._now() - (effect.started or seen))
             effect.stopped = self._now() if len(returned) == len(effect.targets) else None
 
-    def _undo_if_late(self, step: Step) -> None:
+    def _undo_if_late(self, step: LedgerStep) -> None:
         """A command that seemed to have no effect may have it after its undo. Then the undo must run again."""
 
         def is_silent() -> bool:
@@ -296,7 +296,7 @@ class CommandInjector:
             self.notes.append(f"{step.node} fell silent long after {shown(step.command)}: let it wait for its effect")
             self._undo([step])
 
-    def _undo(self, steps: Sequence[Step], doubtful: Sequence[Step] = ()) -> None:
+    def _undo(self, steps: Sequence[LedgerStep], doubtful: Sequence[LedgerStep] = ()) -> None:
         """Undo the steps, and wait for their nodes. The `doubtful` ones stay in the ledger until the run ends.
 
         An undo may fail if its node answers anyway, as `docker unpause` does for a container that is not paused.
@@ -306,7 +306,7 @@ class CommandInjector:
             self._locate()
         undone = self._now()
 
-        def away() -> list[Step]:
+        def away() -> list[LedgerStep]:
             return [step for step in silenced if not self._observers.answers(step.node, undone)]
 
         started = not problems and any(step.undo for step in steps)

@@ -29,7 +29,7 @@ TARGETING: Final = (
 """The variables that choose a command's program and its cluster. Commands get the values that the bench had."""
 
 
-class Step(msgspec.Struct, frozen=True, kw_only=True):
+class LedgerStep(msgspec.Struct, frozen=True, kw_only=True):
     """A command that begins a fault at `node`, with its undo. Passwords in both are masked.
 
     If it `silences` the node, the fault is over only when the node answers again.
@@ -118,18 +118,18 @@ class Ledger:
         with (self.directory / "keys").open("ab") as file:
             file.write(msgspec.json.encode(key) + b"\n")
 
-    def steps(self) -> list[Step]:
+    def steps(self) -> list[LedgerStep]:
         """The steps that are not undone yet, in the order in which they began."""
         try:
-            return msgspec.json.decode(self._undo.read_bytes(), type=list[Step])
+            return msgspec.json.decode(self._undo.read_bytes(), type=list[LedgerStep])
         except FileNotFoundError:
             return []
 
-    def add(self, step: Step) -> None:
+    def add(self, step: LedgerStep) -> None:
         with self._lock:
             _write(self._undo, [*self.steps(), step])
 
-    def settle(self, step: Step) -> None:
+    def settle(self, step: LedgerStep) -> None:
         """Note that the step is undone."""
         with self._lock:
             if left := [each for each in self.steps() if each != step]:

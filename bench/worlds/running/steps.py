@@ -11,12 +11,12 @@ from splitbrain.systems.running.recipes import CONTAINER, ENGINE, UNDO, filled, 
 
 from ...definition.probe import Probe
 from ...definition.test import Test
-from .ledger import Step
+from .ledger import LedgerStep
 from .plan import VERBS, families_of, is_built_in
 from .shell import missing_program
 
 
-def fault_steps(cluster: RunningCluster, unit: Unit) -> list[Step]:
+def fault_steps(cluster: RunningCluster, unit: Unit) -> list[LedgerStep]:
     """A step for each node that the fault hits, or for each direction of each link that it cuts."""
     verb = VERBS[unit.fault.family]
     links = unit.grudge if names_link(cluster.commands[verb]) else [("", node) for node in unit.chosen]
@@ -26,7 +26,7 @@ def fault_steps(cluster: RunningCluster, unit: Unit) -> list[Step]:
         if address := cluster.nodes.get(source):
             values = {"from": source, "from_host": address.host, "from_port": address.port}
         steps.append(
-            Step(
+            LedgerStep(
                 name=f"{verb} {node}{source and f' from {source}'} (fault {unit.fault.unit})",
                 node=node,
                 command=_command(cluster, verb, node, values),
@@ -38,17 +38,17 @@ def fault_steps(cluster: RunningCluster, unit: Unit) -> list[Step]:
     return steps
 
 
-def probe_step(probe: Probe) -> Step:
+def probe_step(probe: Probe) -> LedgerStep:
     """The probed command, which runs in the user's directory."""
     undo = (*SHELL, probe.undo) if probe.undo else ()
-    return Step(name="probe", node="", command=probe.command, undo=undo, directory=os.getcwd())
+    return LedgerStep(name="probe", node="", command=probe.command, undo=undo, directory=os.getcwd())
 
 
-def log_step(cluster: RunningCluster, node: str, since: float) -> Step:
+def log_step(cluster: RunningCluster, node: str, since: float) -> LedgerStep:
     """The command that prints a node's log from a time on (seconds since 1970)."""
     times = {"since": f"{datetime.fromtimestamp(since, UTC):%Y-%m-%dT%H:%M:%SZ}", "since_epoch": int(since)}
     command = _command(cluster, "logs", node, times)
-    return Step(name=f"logs {node}", node=node, command=command, undo=(), directory=cluster.directory)
+    return LedgerStep(name=f"logs {node}", node=node, command=command, undo=(), directory=cluster.directory)
 
 
 def missing_programs(cluster: RunningCluster, test: Test) -> Iterator[str]:

@@ -13,7 +13,7 @@ from splitbrain.bench.campaign.counting.causes import causes_of
 from splitbrain.bench.campaign.counting.tally import Tally
 from splitbrain.bench.campaign.running.job import Job, without_result
 from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.campaign.showing.words import totals
 from splitbrain.bench.driving.preparation import plan_of
@@ -57,7 +57,11 @@ class Workers:
 
 
 def search(runs, workers=None, seeds=40, job=CLUSTER, campaign=None, done=()):
-    plan, jobs, workers = Plan(tests=(job,), seeds=seeds), SearchJobs([job], runs, campaign), workers or Workers()
+    plan, jobs, workers = (
+        CampaignPlan(tests=(job,), seeds=seeds),
+        SearchJobs([job], runs, campaign),
+        workers or Workers(),
+    )
     for row in done:
         jobs.tell(row)
     work_off(plan.left({row.number for row in done}), workers, jobs.tell, lambda: True, jobs.planned, jobs.is_ready)
@@ -135,7 +139,7 @@ def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_pa
 
 def test_a_row_gives_the_test_that_was_run(tmp_path):
     jobs = search(tmp_path, workers := Workers(), 20)
-    assert [Plan(tests=(CLUSTER,)).job_of(row).test for row in workers.rows] == [job.test for job in jobs]
+    assert [CampaignPlan(tests=(CLUSTER,)).job_of(row).test for row in workers.rows] == [job.test for job in jobs]
 
 
 @pytest.mark.parametrize("finished", [7, 12])
@@ -216,7 +220,7 @@ def test_a_pass_says_which_operations_were_interrupted():
 
 
 def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
-    plan, jobs = Plan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"])
+    plan, jobs = CampaignPlan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"])
     first = jobs.planned(plan.job(0))
     jobs.tell(replace(without_result(first, "invalid", ""), sites=RunSites(unplaced="set: lost", has_sites=True)))
     assert (first.unplaced, jobs.planned(plan.job(1)).unplaced) == ((), ("set: lost",))
@@ -224,7 +228,7 @@ def test_a_cause_without_a_place_is_not_traced_again(tmp_path):
 
 @pytest.mark.parametrize(("family", "move"), [("partition", "depose"), ("power", "blackout")])
 def test_a_family_that_fails_without_a_site_rests_for_three_runs(tmp_path, family, move):
-    plan, jobs, aims = Plan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"]), []
+    plan, jobs, aims = CampaignPlan(tests=(JOB,)), SearchJobs([JOB], tmp_path, only=["aimed"]), []
     for number in range(7):
         job = jobs.planned(plan.job(number))
         aims.append(job.test.plan.aim)

@@ -16,7 +16,7 @@ from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.campaign.running.in_process import Here
 from splitbrain.bench.campaign.running.job import Job, carry_out
 from splitbrain.bench.campaign.running.loop import work_off
-from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.driving.preparation import prepare
@@ -34,7 +34,7 @@ def store(flaw, **options):
 
 def search(flaw, runs, most, **job):
     """The rows of the aimed jobs up to the first failure."""
-    plan = Plan(tests=(Job(test=store(flaw), **job),), seeds=most)
+    plan = CampaignPlan(tests=(Job(test=store(flaw), **job),), seeds=most)
     jobs, rows = SearchJobs(plan.tests, runs, only=["aimed"]), []
 
     def tell(row):

@@ -17,7 +17,7 @@ from splitbrain.bench.campaign.remembering.memory import Memory
 from splitbrain.bench.campaign.remembering.night import Night
 from splitbrain.bench.campaign.remembering.triage import triage_of
 from splitbrain.bench.campaign.running.job import Job, without_result
-from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.campaign.running.store import About
 from splitbrain.bench.campaign.showing.page import overview
@@ -118,7 +118,7 @@ def test_known_takes_the_new_name_and_the_old() -> None:
 
 def test_a_cause_stands_under_its_tests_and_real_time_is_not_shrunk(tmp_path: Path) -> None:
     tests = [Test("raft", servers=servers, world="local") for servers in (3, 5, 7)]
-    plan = Plan(tests=tuple(Job(test=test) for test in tests), seeds=1)
+    plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=1)
     night = Night(tmp_path, About(plan=plan, provenance={}), Memory())
     tally = night.tally
     tally.add(failed(STALE, plan.job(0), tested=Tested(episodes={"kill": 1, "pause": 2})))
@@ -133,7 +133,7 @@ def test_a_cause_stands_under_its_tests_and_real_time_is_not_shrunk(tmp_path: Pa
 
 
 def test_time_is_left_for_shrinking_and_is_shared(tmp_path: Path) -> None:
-    plan = Plan(tests=(Job(test=Test("raft")),), seconds=120)
+    plan = CampaignPlan(tests=(Job(test=Test("raft")),), seconds=120)
     tally = Tally()
     keeping = Keeping(tmp_path, plan, tally, examples=1, shrink_seconds=60, at_once=2)
     assert keeping.reserve() == 0

@@ -7,7 +7,7 @@ from splitbrain.bench.campaign.remembering.memory import Memory
 from splitbrain.bench.campaign.remembering.night import Night
 from splitbrain.bench.campaign.remembering.triage import triage_of
 from splitbrain.bench.campaign.running.job import Job, without_result
-from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.store import About
 from splitbrain.bench.campaign.showing.junit import junit
 from splitbrain.bench.campaign.showing.page import overview
@@ -23,7 +23,7 @@ def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
         Test("raft", bug="reads-locally"),
         Test("paxos"),
     ]
-    plan = Plan(tests=tuple(Job(test=test) for test in tests), seeds=2)
+    plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=2)
     named = ["isolation=serializable", "isolation=snapshot", "servers=3", "servers=5", "bug reads-locally"]
     assert plan.variants == [*named, ""]
     night = Night(tmp_path, About(plan=plan, provenance={}), Memory())

@@ -15,7 +15,7 @@ from splitbrain.bench.definition.moves import Move, parse
 from splitbrain.bench.exploring.breadth_first import NATIVE, search
 from splitbrain.bench.exploring.configurations import Configurations
 from splitbrain.bench.exploring.execution import Execution, Step
-from splitbrain.bench.exploring.exploration import Explored, Plan, explore
+from splitbrain.bench.exploring.exploration import Explored, Strategy, explore
 from splitbrain.bench.exploring.fingerprints import fingerprint
 from splitbrain.bench.exploring.problem import Bounds, Problem
 from splitbrain.bench.exploring.space import Space
@@ -28,7 +28,7 @@ def problem(system: str, bug: str | None = None, servers: int | None = None, cli
 
 
 def breadth(given: Problem, bounds: Bounds, **more: Any) -> Explored:
-    return explore(given, Plan(bounds, walks=0, seconds=600, **more))
+    return explore(given, Strategy(bounds, walks=0, seconds=600, **more))
 
 
 @pytest.mark.slow
@@ -186,7 +186,7 @@ def test_links_draws_and_clocks(name: str, bounds: Bounds, failure: str | None) 
 
 @pytest.mark.parametrize("system", ["explored_systems:ordered", "two_phase_commit", "primary_backup", "paxos", "raft"])
 def test_walks_find_nothing_in_correct_systems(system: str) -> None:
-    explored = explore(problem(system, clients=3), Plan(breadth=False, walks=11))
+    explored = explore(problem(system, clients=3), Strategy(breadth=False, walks=11))
     assert explored.failed is None
     assert explored.answered > 0
 
@@ -194,7 +194,7 @@ def test_walks_find_nothing_in_correct_systems(system: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("system", "bug"), [("raft", "lazy-log"), ("primary_backup", "no-dedup")])
 def test_a_walk_fails_as_a_run_and_passes_without_the_bug(system: str, bug: str) -> None:
-    failed = explore(problem(system, bug, 3, 3), Plan(breadth=False, walks=500)).failed
+    failed = explore(problem(system, bug, 3, 3), Strategy(breadth=False, walks=500)).failed
     assert failed is not None
     assert failed.punctual
     assert len(failed.steps) < 30

@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain.bench.worlds.running.containers.snapshot import Snapshot
 from splitbrain.bench.worlds.running.guardian import Guardian
-from splitbrain.bench.worlds.running.ledger import Ledger, Step
+from splitbrain.bench.worlds.running.ledger import Ledger, LedgerStep
 from splitbrain.systems.cluster import Address, Placement, RunningCluster
 from splitbrain.systems.running.engine import SHELL
 
@@ -32,8 +32,10 @@ def ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Ledger]:
         yield made
 
 
-def step(command: str, undo: str, *, silences: bool = False) -> Step:
-    return Step(name="f", node="a", command=(*SHELL, command), undo=(*SHELL, undo), directory=".", silences=silences)
+def step(command: str, undo: str, *, silences: bool = False) -> LedgerStep:
+    return LedgerStep(
+        name="f", node="a", command=(*SHELL, command), undo=(*SHELL, undo), directory=".", silences=silences
+    )
 
 
 @pytest.mark.parametrize("silences", [False, True])

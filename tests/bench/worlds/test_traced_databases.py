@@ -11,7 +11,7 @@ from traced import needs_tracer
 
 from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run
 from splitbrain.bench.campaign.running.job import Job
-from splitbrain.bench.campaign.running.plan import Plan
+from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.cli.simulator_hint import simulator_hint
 from splitbrain.bench.driving import replay_command
@@ -85,7 +85,7 @@ def test_a_run_that_stops_at_a_violation_counts_the_packets_of_its_faults() -> N
 
 
 def in_series(test: Test) -> Test:
-    return Plan(tests=(Job(test=test),)).job(0).test
+    return CampaignPlan(tests=(Job(test=test),)).job(0).test
 
 
 @pytest.mark.slow

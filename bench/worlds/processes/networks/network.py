@@ -19,7 +19,7 @@ from .wires import LOOPBACK, Place, new_socket
 
 
 @dataclass(frozen=True)
-class Kind:
+class NetworkKind:
     """A kind of network of namespaces: what it needs, and what stands between the nodes.
 
     `tools` are the programs that must be here, `probe` a command for a shell in a namespace that must succeed, `module`
@@ -33,14 +33,14 @@ class Kind:
     module: str
 
 
-SWITCHED: Final = Kind(
+SWITCHED: Final = NetworkKind(
     name="namespaces",
     tools=("ip", "unshare", "nsenter"),
     packages="iproute2, util-linux",
     probe="ip link add one type veth peer name two",
     module=f"{__package__}.switch",
 )
-BRIDGED: Final = Kind(
+BRIDGED: Final = NetworkKind(
     name="nftables",
     tools=("ip", "unshare", "nsenter", "nft"),
     packages="iproute2, util-linux, nftables",
@@ -158,7 +158,7 @@ class Namespaces:
         own: Callable[[int], None],
         seed: int = 0,
         capture: Path | None = None,
-        kind: Kind = SWITCHED,
+        kind: NetworkKind = SWITCHED,
     ) -> None:
         self.wire = CARRIED[kind.name]
         self._way, reason = _way_in(kind)
@@ -286,7 +286,7 @@ def network_of(
     return Proxies(nodes, own, seed) if name == "proxies" else Loopback()
 
 
-def _way_in(kind: Kind) -> tuple[Sequence[str], str]:
+def _way_in(kind: NetworkKind) -> tuple[Sequence[str], str]:
     """The first of WAYS that works here, and "", or why none does."""
     absent = [tool for tool in kind.tools if shutil.which(tool) is None]
     if absent:

@@ -17,7 +17,7 @@ from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.running.engine import SHELL, Container, Engine
 
 from ..guardian_connection import GuardianLine
-from ..ledger import Step
+from ..ledger import LedgerStep
 from . import delay_line
 from .helper_image import PYTHON, helper_image, system_program
 from .namespaces import beside, namespace, nsenter
@@ -52,7 +52,7 @@ class Links:
                 f"{' and '.join(families)} cannot be injected (choose others with --faults): {error}"
             ) from None
 
-    def steps(self, unit: Unit) -> list[Step]:
+    def steps(self, unit: Unit) -> list[LedgerStep]:
         """The steps of a partition or a delay. One command cuts all links of a node.
 
         A server that is outnumbered also loses the containers beside the cluster, such as the etcd of Patroni. Proxies
@@ -68,7 +68,7 @@ class Links:
         def addresses(names: Iterable[str]) -> list[str]:
             return [address for name in names if name in running for address in running[name].addresses]
 
-        def of_node(node: str, container: Container) -> Iterator[Step]:
+        def of_node(node: str, container: Container) -> Iterator[LedgerStep]:
             lost = addresses(others) if node in alone else []
             sources = addresses(source for source, goal in unit.grudge if goal == node) + lost
             if sources and not is_cut:
@@ -87,7 +87,7 @@ class Links:
             name: found[each.name] for name, each in members.items() if each.name in found and found[each.name].runs
         }
 
-    def _rules(self, node: str, container: Container, table: str, rules: str) -> Step:
+    def _rules(self, node: str, container: Container, table: str, rules: str) -> LedgerStep:
         if enter := nsenter(container):
             nft = (*enter, system_program("nft"))
             undo = self._unless_gone(container, (*nft, removal(table)))
@@ -98,7 +98,7 @@ class Links:
             undo = f"{shlex.join((*nft, removal(table)))} || {{ {_if_listed(runs, anew)}; }}"
         return _step(f"rules {table}", node, shlex.join((*nft, rules)), undo)
 
-    def _delay(self, node: str, container: Container, table: str, arguments: Sequence[str]) -> Step:
+    def _delay(self, node: str, container: Container, table: str, arguments: Sequence[str]) -> LedgerStep:
         if enter := nsenter(container):
             program = (*enter, sys.executable, *PYTHON, delay_line.__file__, table)
             undo = self._unless_gone(container, program)
@@ -119,7 +119,7 @@ class Links:
                 self._do([self._helper_step(node, each) for node, each in new.items()])
                 self._helpers.update(map(self._helper, new.values()))
 
-    def _helper_step(self, node: str, container: Container) -> Step:
+    def _helper_step(self, node: str, container: Container) -> LedgerStep:
         name = self._helper(container)
         program = ("--entrypoint=python3", self._image, *PYTHON, "-c", IDLE)
         start = self._docker("run", "--detach", f"--name={name}", *beside(container), *program)
@@ -146,13 +146,15 @@ class Links:
     def _docker(self, *words: str) -> tuple[str, ...]:
         return (*self._engine.command, *words)
 
-    def _do(self, steps: Sequence[Step]) -> None:
+    def _do(self, steps: Sequence[LedgerStep]) -> None:
         if problems := self._guardian.ask("begin", steps).result().problems:
             raise UsageError(problems[0])
 
 
-def _step(name: str, node: str, command: str, undo: str) -> Step:
-    return Step(name=f"{name} at {node}", node=node, command=(*SHELL, command), undo=(*SHELL, undo), directory="/")
+def _step(name: str, node: str, command: str, undo: str) -> LedgerStep:
+    return LedgerStep(
+        name=f"{name} at {node}", node=node, command=(*SHELL, command), undo=(*SHELL, undo), directory="/"
+    )
 
 
 def _if_listed(listing: Sequence[str], command: Sequence[str]) -> str:
