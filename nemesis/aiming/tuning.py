@@ -1,6 +1,6 @@
 """All chances and limits of the search, each with its reason. Times are nanoseconds.
 
-benchmarks/README.md says what the search finds without each of its parts.
+benchmarks/README.md says what a walk finds without each of its parts.
 """
 
 from typing import Final
