@@ -125,7 +125,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
         _note(
             f"it no longer tests its step, because {gone}; {tried} passed; unless a fix has removed that step, {advice}"
         )
-    else:
+    elif results[1:]:
         _note(f"it also passed in {tried}; to be sure of a fix, {advice}")
     return passed
 

@@ -17,8 +17,8 @@ TRACED = "raising:database --faults none --clients 1 --world simulated"
 
 FAILED, UNKNOWN, BAD_INPUT, OWN_ERROR = 1, 2, 254, 255
 SIMULATED = {
-    **{(NODES, place): BAD_INPUT for place in ("deploy", "node", "handler", "monitor", "role", "calls", "signatures")},
-    **{(NODES, place): FAILED for place in ("client", "generator", "generator_update", "probe", "final")},
+    **{(NODES, place): BAD_INPUT for place in ("deploy", "node", "handler", "monitor", "calls", "signatures")},
+    **{(NODES, place): FAILED for place in ("client", "role", "generator", "generator_update", "probe", "final")},
     **{(NODES, place): UNKNOWN for place in ("checker", "model")},
     **{(NODES, place): OWN_ERROR for place in ("spare", "excerpt")},
     **{(SERVICE, place): BAD_INPUT for place in ("main", "ready", "leads")},

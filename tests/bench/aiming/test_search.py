@@ -201,10 +201,10 @@ def enlarged(test):
     return Job(test=next(each for each in tests if each.plan.aim.enlarges_values), blames=True)
 
 
-def test_a_server_that_cuts_large_values_short_is_no_pass_and_gets_small_ones():
+def test_a_server_that_takes_no_large_values_gets_small_ones():
     row = carry_out(enlarged(store("none", time="2s")))
-    assert (row.grade, row.sites.avoided) == ("unknown", ("large values",))
-    assert "values=small" in row.sentence
+    assert (row.grade, row.sites.avoided) == ("valid", ("large values",))
+    assert re.match("excused: before any fault, .*JSONDecodeError.* values=large", row.run_warnings[0])
     table = SiteTable(runs=2)
     table.add(row.sites)
     test = store("none")
