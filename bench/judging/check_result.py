@@ -17,7 +17,7 @@ from .checker_choice import (
 )
 from .grades import UNFINISHED, Observed, grade_of, is_cut_short, observed_in
 from .stages import Verdicts
-from .unjudged_answers import NOTHING_JUDGED, accepts_anything, has_only_writes
+from .unjudged_answers import NOTHING_JUDGED, accepts_anything, caveats_of, has_only_writes
 
 if TYPE_CHECKING:
     from splitbrain.reports.record import Grade, RunRecord
@@ -57,6 +57,8 @@ class CheckResult(Struct, frozen=True, dict=True):
             grade, sentence = "vacuous", f"{NOTHING_JUDGED}, because only writes were answered: record reads too"
         elif grade == "valid" and accepts_anything(self.choice):
             sentence += f", but {NOTHING_JUDGED}: the model allows any"
+        elif grade == "valid" and (caveats := caveats_of(self.history, self.choice, self.reading)):
+            sentence += f", but {'; '.join(caveats)}"
         if self.record is not None and is_cut_short(self.record) and grade != "interrupted":
             sentence += "; the run was interrupted, so this history was cut short"
         return grade, sentence

@@ -1,12 +1,13 @@
 """Finds the answers of a file that its model does not judge, and the passes in which it judged none."""
 
+from collections.abc import Iterator
 from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.models.operation_names import listed_answers
+from splitbrain.checkers.models.operation_names import listed_answers, listed_inputs
 from splitbrain.histories.history import History
-from splitbrain.histories.reading import ALL, COUNT, Reading
+from splitbrain.histories.reading import ALL, COUNT, ECHO, Reading, word
 
 from .checker_choice import CheckerChoice
 
@@ -21,6 +22,8 @@ _IGNORED: Final = {
 _ALWAYS_POSSIBLE: Final = frozenset(("write", "put", "delete", "append", "add", "inc", "decr", "enqueue", "push"))
 """The operations that cannot be wrong if they have no answer."""
 _MAY_REFUSE: Final = ("versioned", "versioned-register", "multi-register", "transactions")
+_NO_LOCK: Final = frozenset(("false", "no", "null", "nil", "0"))
+"""What else than `busy` a lock answers to a client that does not get it, or does not hold it."""
 
 
 def with_ignored_answers(reading: Reading, history: History, choice: CheckerChoice) -> Reading:
@@ -30,6 +33,21 @@ def with_ignored_answers(reading: Reading, history: History, choice: CheckerChoi
         if kind in _IGNORED.get(_name(choice), ()) and _has_answers(history, kind):
             answers[f] = {ALL: "ok", **answers.get(f, {})}
     return replace(reading, answers=answers)
+
+
+def caveats_of(history: History, choice: CheckerChoice, reading: Reading | None) -> list[str]:
+    """The clauses that a pass needs, because the bundled model has passed over answers that may tell of the state."""
+    if reading is None or not _name(choice):
+        return []
+    found = []
+    if refusals := sorted({*_refusals(reading)}):
+        found.append(f"it was not checked whether these refusals were right: {', '.join(refusals)}")
+    if changes := [f for f in reading.names if _may_answer_old_values(f, history, choice, reading)]:
+        option = ",".join(f"{word(f)}=exchange" for f in changes)
+        found.append(
+            f"the answers of {' and '.join(changes)} were not checked: if they are previous values, say --f {option}"
+        )
+    return found
 
 
 def has_only_writes(history: History, choice: CheckerChoice, reading: Reading | None) -> bool:
@@ -49,6 +67,38 @@ def accepts_anything(choice: CheckerChoice) -> bool:
     from splitbrain.checkers.models import own_models
 
     return own_models.accepts_anything(choice.model, choice.history)
+
+
+def _refusals(reading: Reading) -> Iterator[str]:
+    """Answers such as `append → NOT_STORED`. A model allows a failure in any state, as a lock may refuse while free."""
+    from splitbrain.histories.formats.vocabulary import CHANGING, CONDITIONAL, TAKEN, known_meaning, normal
+
+    for f, words in (*reading.outcomes.items(), *reading.answers.items()):
+        kind = reading.names.get(f)
+        for said, meaning in words.items():
+            if kind not in CHANGING - {"exchange", "compare-exchange"} or meaning not in ("fail", "null", "absent"):
+                continue
+            name = normal(said)[0]
+            is_of_lock = kind in ("acquire", "release") and meaning == "fail" and name in TAKEN | _NO_LOCK
+            is_of_key = name in ("notstored", "exists") or known_meaning(said.strip('"')) == "absent"
+            is_judged = meaning != "fail" and (kind in CONDITIONAL | {"delete"} or f in reading.doubted)
+            if is_of_lock or (is_of_key and not is_judged):
+                yield f"{f} → {said}"
+
+
+def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, reading: Reading) -> bool:
+    """Whether a change answers something like a written value, and no reading has judged that. It may be a version."""
+    kind = reading.names[f]
+    is_ignored = kind in ("write", "put", "delete") and kind in _IGNORED.get(_name(choice), ())
+    if not is_ignored or f in reading.doubted or kind in reading.with_meaning(COUNT):
+        return False
+    if kind == "put" and ECHO in reading.answers.get(f, ()) and reading.fields.get("output"):
+        return True
+    said = listed_answers(history, kind)
+    answers = [*filter(None, said)]
+    written = listed_inputs(history, {"write", "put"}) if answers else []
+    is_code = {*said} <= {0, 1} and 1 not in written
+    return not is_code and not {*map(type, answers)}.isdisjoint(map(type, written))
 
 
 def _name(choice: CheckerChoice) -> str:

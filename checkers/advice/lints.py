@@ -44,7 +44,9 @@ def lints(history: History, *, understood: bool = False) -> tuple[str, ...]:
 
     `understood` says that whoever recorded it knows what each error means: what failed has certainly not happened.
     """
-    left_out = _OF_ERRORS if understood else ()
+    left_out = [*_OF_ERRORS] if understood else []
+    if history.reading is not None and history.reading.is_for_own_model:  # its clients may keep their processes
+        left_out.append(overlapping_processes)
     return tuple(text for lint in _LINTS if lint not in left_out for text in lint(history.outline))
 
 

@@ -380,7 +380,8 @@ class _Linearizable(Struct, frozen=True):
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
         """The verdict, and if it is invalid, again with the evidence."""
         unsettled: Sequence[Value] = ()
-        if history.coarse and self.engine is None:
+        recorded = history
+        if has_ties := history.coarse and self.engine is None:
             from .ties import settled
 
             history, unsettled = settled(self.model, history, budget)
@@ -392,11 +393,15 @@ class _Linearizable(Struct, frozen=True):
         verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
         yield verdict
         for judgements in judged:
+            from .evidence.allowed_answers import with_answers_at_ties
             from .evidence.confirm import when
             from .evidence.other_keys import with_other_keys
 
             found = sorted((each.evidence for each in judgements if each.evidence is not None), key=when)[:REPORTED]
             found = [with_other_keys(each, history) for each in found]
+            if has_ties:
+                clock = Deadline(budget).share(PATIENCE)
+                found = [with_answers_at_ties(self.model, recorded.operations, each, clock) for each in found]
             yield replace(verdict, reason=_summary(judgements, found)[1], evidence=tuple(found))
 
 

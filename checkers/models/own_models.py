@@ -28,6 +28,7 @@ def fitted(model: Model, history: History) -> Adapted:
     history = with_values(
         history, lambda it: replace(it, input=in_containers(it.input), output=in_containers(it.output))
     )
+    history = _with_whole_clients(model, history)
     if history.reading is None or not history.reading.fields.get("value"):
         return Adapted(model, history)
     answering = {each.f for each in history if each.outcome == "ok" and not same(each.input, each.output)}
@@ -55,6 +56,25 @@ def fits(model: Model, history: History) -> bool:
 def accepts_anything(model: Model, history: History) -> bool:
     """Whether all operations that were tried may answer anything, in every state that they were tried in."""
     return all(each.is_free() for each in _trials(model, history).values())
+
+
+def _with_whole_clients(model: Model, history: History) -> History:
+    """The history with one process for each client, if the model looks at processes, as a lock does for its holder.
+
+    The reader gives a client a fresh process after a timeout, which could not release what the client holds.
+    """
+    clients = history.labels.clients
+    if not clients or not any(_looks_at_process(model, each) for each in history):
+        return history
+    first: dict[str, int] = {}
+    whole = {process: it if isinstance(it, int) else first.setdefault(it, process) for process, it in sorted(clients)}
+    return history.with_operations(replace(it, process=whole.get(it.process, it.process)) for it in history)
+
+
+def _looks_at_process(model: Model, operation: Operation) -> bool:
+    with suppress(Exception):  # as in `_Trial`
+        return model.beside(operation) != model.beside(replace(operation, process=operation.process + 1))
+    return False
 
 
 class _Trial:

@@ -197,3 +197,40 @@ def test_the_time_limit_covers_reading(tmp_path):
     verdict = splitbrain.check(path, budget=splitbrain.Budget(seconds=1e-9))
     assert verdict.grade == "unknown"
     assert "the time was used up while the file was read" in verdict.reason
+
+
+def calls_in(text):
+    """The records of calls such as `put 1 null; get null 1`: the name, the input and the answer."""
+    calls = map(str.split, text.split(";"))
+    return timed(
+        *({"client": 0, "op": f, "key": "k", "input": json.loads(a), "result": json.loads(b)} for f, a, b in calls)
+    )
+
+
+@pytest.mark.parametrize(
+    ("calls", "grade", "said"),
+    [
+        ('add 5 "STORED"; add 6 "NOT_STORED"; get null 5', "valid", ""),
+        ('set 5 "STORED"; add 6 "NOT_STORED"; incr 1 6; get null 6', "valid", "add → NOT_STORED"),
+        ('add 5 "NOT_STORED"; set 6 "STORED"; get null 6', "invalid", ""),
+        ('set 5 "STORED"; add 6 "STORED"; get null 6', "invalid", ""),
+        ('set "a" "STORED"; append "b" "NOT_STORED"; get null "a"', "valid", "append → NOT_STORED"),
+        ('set 1 "STORED"; incr 2 "NOT_FOUND"; set 7 "STORED"; get null 7', "valid", "incr → NOT_FOUND"),
+        ("tryLock null true; unlock null true; tryLock null false", "valid", "tryLock → false"),
+        ("tryLock null true; unlock null true", "valid", ""),
+        ("put 1 null; put 2 1; get null 2", "valid", ""),
+        ("put 5 1; put 6 1; get null 6", "valid", ""),
+        ("put 1 2; put 2 1; get null 2", "valid", "--f put=exchange"),
+        ("put 1 null; put 2 2; get null 2", "valid", "--f put=exchange"),
+        ("put 5 null; put 6 1; get null 6", "valid", "--f put=exchange"),
+        ("put 5 null; delete null 6; get null null", "valid", "--f delete=exchange"),
+        ('put "a" null; put "b" "z"; get null "b"', "unknown", "It depends"),
+        ('put "a" null; remove null "z"; get null null', "unknown", "It depends"),
+        ('SET "a" "OK"; SET ["b","GET"] "a"; GET null "b"', "unknown", "what `GET` in the input of SET is"),
+        ('SET ["b","GET"] "OK"; GET null ["b","GET"]', "valid", ""),
+    ],
+)
+def test_an_answer_is_judged_or_the_verdict_says_that_it_is_not(calls, grade, said):
+    verdict = splitbrain.check(calls_in(calls))
+    assert verdict.grade == grade, verdict.reason
+    assert said in verdict.reason if said else "not checked" not in verdict.reason

@@ -172,3 +172,25 @@ def test_a_model_that_allows_every_answer_says_so():
     lenient = Model("mine", {"push"}, 0, lambda size, _: ((ANY, size + 1),))
     assert "no answer could have been wrong" in splitbrain.check(pushes(True), lenient).reason
     assert "could have been" not in splitbrain.check(pushes(True), BUFFER).reason
+
+
+@pytest.mark.parametrize("clients", [(0, 1), ("ann", "bob")])
+@pytest.mark.parametrize("lost", [{"end": None}, {"out": "timeout"}])
+@pytest.mark.parametrize(("take", "give"), [("lock", "unlock"), ("borrow", "restore"), ("read", "write")])
+def test_a_client_keeps_its_process_after_a_timeout(take, give, lost, clients):
+    def step(holder, operation):
+        if operation.f == take:
+            return ((True, operation.process),) if holder is None else ((False, holder),)
+        return ((True, None),) if holder == operation.process else ((False, holder),)
+
+    model = Model("mine", {take, give}, None, step, beside=lambda operation: operation.process)
+    for client, grade in zip(clients, ("valid", "invalid"), strict=True):
+        first, second = timed({"op": take, "client": clients[0]}, {"op": give, "out": True, "client": client})
+        history = History.from_records([first | lost, second], "input=", "timeout=info" * ("out" in lost))
+        assert splitbrain.check(history, model).grade == grade
+
+
+@pytest.mark.parametrize("level", [None, "sequential"])
+def test_a_call_that_timed_out_may_take_effect_after_later_calls_of_its_client(level):
+    write, *reads = timed({"op": "write", "in": 1}, {"op": "read", "out": None}, {"op": "read", "out": 1})
+    assert splitbrain.check([write | {"end": None}, *reads], REGISTER, level=level)

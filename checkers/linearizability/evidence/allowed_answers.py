@@ -1,7 +1,8 @@
 """Finds the answers that an operation could have given, given all other answers up to its return."""
 
 from collections import deque
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from json import dumps
 from typing import Final
 
@@ -9,8 +10,10 @@ from splitbrain.histories.operation import Operation
 
 from ...models.model import ANY, Model, State
 from ...models.values import canonical, same
+from ...verdict import Evidence
 from ..prepare import relevant
 from ..remaining_budget import BETWEEN_LOOKS, Deadline
+from ..ties import loosened
 
 MOST: Final = 8
 """Maximum number of answers that are reported."""
@@ -26,18 +29,25 @@ LONGEST: Final = 2_000
 
 
 def allowed_answers(
-    model: Model, operations: Sequence[Operation], culprit: Operation, clock: Deadline
+    model: Model,
+    operations: Sequence[Operation],
+    culprit: Operation,
+    clock: Deadline,
+    previous: Mapping[int, int] | None = None,
 ) -> tuple[str, ...]:
     """Every answer of the culprit with which the operations of its object can be ordered up to its return, in words.
 
     The evidence alone cannot decide this, because it omits writes that another answer might have come from. The result
-    is empty unless the search was complete and the recorded answer is not among those found.
+    is empty unless the search was complete and the recorded answer is not among those found. `previous` has,
+    by index, the operation that must come before another although the two overlap.
     """
     end = culprit.return_
     if end is None or len(operations) > LONGEST:
         return ()
     before = sorted((each for each in relevant(model, operations) if each.call < end), key=lambda each: each.call)
     required = sum(1 << place for place, each in enumerate(before) if each.return_ is not None and each.return_ <= end)
+    bits = {each.index: 1 << place for place, each in enumerate(before)}
+    awaited = {later: bits.get(earlier, 0) for later, earlier in (previous or {}).items()}
     found: set[str] = set()
     seen: set[object] = set()
     following: dict[object, list[tuple[int, State]]] = {}  # Many orders reach one state.
@@ -64,6 +74,8 @@ def allowed_answers(
             found.add(answer)
             continue
         for place in _next(before, done):
+            if awaited.get(before[place].index, 0) & ~done:
+                continue
             if before[place].index == culprit.index:
                 work += [(done | 1 << place, numbered(after), said) for said, after in _answers(model, state, culprit)]
             else:
@@ -71,6 +83,18 @@ def allowed_answers(
                     following[form, place] = [*map(numbered, model.after(state, before[place]))]
                 work += [(done | 1 << place, after, answer) for after in following[form, place]]
     return ()
+
+
+def with_answers_at_ties(
+    model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline
+) -> Evidence:
+    """The evidence with the answers that any order of equal time stamps allows, if each client keeps its own order."""
+    if not evidence.answers:
+        return evidence
+    key = next(model.partition(each) for each in operations if each.index == evidence.culprit)
+    loose, previous = loosened(model, [each for each in operations if model.partition(each) == key])
+    culprit = next(each for each in loose if each.index == evidence.culprit)
+    return replace(evidence, answers=allowed_answers(model, loose, culprit, clock, previous))
 
 
 def _next(operations: Sequence[Operation], done: int) -> Iterator[int]:

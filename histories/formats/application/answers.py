@@ -140,6 +140,7 @@ def with_meanings(reading: Reading, history: History) -> History:
     values: list[Any] = [*old.values]
     new = replace(old, values=values, **{name: getattr(old, name)[:] for name in changed})
     fresh = count(1 + max(old.process)) if max(old.process) < 2**62 else count(min(old.process) - 1, -1)
+    clients = dict(history.labels.clients)
 
     def number(value: Value) -> int:
         values.append(value)
@@ -169,6 +170,7 @@ def with_meanings(reading: Reading, history: History) -> History:
                 _end(new, row, *outcomes[each])
                 if outcomes[each][0] == "info" and not is_of_lock(kind):
                     new.process[row] = next(fresh)
+                    clients[new.process[row]] = clients.get(old.process[row], old.process[row])
             elif tells_old_text and type(values[each]) is type(values[old.input[row]]) is str:
                 new.output[row] = number(values[each] + values[old.input[row]])
         nothing = {value for (_, value), meaning in meanings.items() if meaning == "null"}
@@ -177,6 +179,8 @@ def with_meanings(reading: Reading, history: History) -> History:
                 new.input[row] = 0
             elif kind in COMPARING and given[0] in nothing:
                 new.input[row] = number((None, given[1]))
+    if reading.is_for_own_model:  # which may ask who made a call
+        history = history.with_labels(replace(history.labels, clients=tuple(clients.items())))
     return history.with_columns(new)
 
 

@@ -48,11 +48,12 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     places = [number for number in order if number >= 0]
     unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
     are_events = table.format == "events"
-    columns, splits = in_columns(table.source.path, given, order, picked(everyone, unconnected), not are_events)
+    idle, is_own = picked(everyone, unconnected), reading.is_for_own_model
+    columns, splits = in_columns(table.source.path, given, order, idle, not are_events, for_own_model=is_own)
     warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
     initial = _initial(cells, given["key"])
     history = History.from_columns(columns, _faults(cells), warnings, coarse=coarse, initial=initial)
-    if reading.is_for_own_model:
+    if is_own:
         may_have_keys = reading.invocations and cells.fields("value") and not are_events and "key" not in reading.fields
         history = with_own_keys(history) if may_have_keys else history
     elif reading.invocations and cells.fields("value", "stated"):

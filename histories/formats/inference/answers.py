@@ -11,7 +11,7 @@ from ...history import History
 from ...reading import ALL, ECHO, Doubt, field_option, word
 from ..application.answers import Answers
 from ..jepsen.kafka_steps import are_kafka_steps
-from ..vocabulary import CHANGING, COMPARING, COUNTING, READING, WRITING, is_blank, known_meaning
+from ..vocabulary import CHANGING, COMPARING, COUNTING, READING, WRITING, is_blank, known_meaning, words
 from .change_answers import meanings_for_change
 from .counts import counts_in_answers
 from .deletes import ask_about_deletes
@@ -25,6 +25,9 @@ _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
 """Answers other than texts that may be words. The numbers also stand for false and true."""
 
 _SPELLED: Final = Doubt("written values inside other text", "record the answers as the values that were read")
+
+_OPTIONS_OF_SET: Final = words("nx xx get ex px exat pxat keepttl ifeq")
+_OPTION: Final = Doubt("an option of the command", "record only the value, under a name such as SETNX or GETSET")
 
 
 def infer_answers(draft: Draft, history: History) -> None:
@@ -45,6 +48,7 @@ def infer_answers(draft: Draft, history: History) -> None:
     survey = Survey(draft, history)
     rename_by_company(survey)
     _require_inputs(survey)
+    _ask_about_options(survey)
     for step in (*WHOLE_OPERATION_RULES, rename_by_answers, _decide_words, *INPUT_RULES):
         for f in survey.said:
             step(survey, f)
@@ -60,6 +64,19 @@ def _require_inputs(survey: Survey) -> None:
         why = "every write writes null: say which field has the value, as in --fields input=NAME"
         unused = ", ".join(draft.having("none"))
         raise HistoryError(f"{why} (these have no meaning yet: {unused})" if unused else why)
+
+
+def _ask_about_options(survey: Survey) -> None:
+    """`SET ["b", "GET"]` may write `b` with an option of Redis, unless a read finds a whole list."""
+    draft = survey.draft
+    meaning = "input" if draft.having("input") else "value"
+    if survey.has_lists or draft.is_jepsen or draft.is_given(meaning):
+        return
+    for f in survey.named({"write", "put"}):
+        seconds = (each[1] for each in survey.inputs(f) if type(each) is tuple and len(each) > 1)
+        if options := {each for each in seconds if type(each) is str and each.lower() in _OPTIONS_OF_SET}:
+            choices = {"a part of the value": field_option(meaning, *draft.having(meaning))}
+            draft.ask(f"what `{min(options)}` in the input of {f} is", choices, _OPTION)
 
 
 def _echoes(survey: Survey, f: str) -> None:
@@ -149,7 +166,7 @@ def _decide_words(survey: Survey, f: str) -> None:
         is_value = is_written or (value is not None and value == survey.initial)
         # An option without the name of an operation, such as `done=ok`, may be meant for another use of the word.
         is_for_changes = is_written or draft.options.get(("answers", word(value))) == "ok"
-        is_for_outcomes = any(word(value) in words for words in draft.outcomes.values())
+        is_for_outcomes = any(word(value) in each for each in draft.outcomes.values())
         anywhere = not is_for_outcomes and not (answers.is_read and is_for_changes)
         survey.decide(f, word(value), ["value"] if is_value else meanings_for(survey, f, value), anywhere=anywhere)
 
@@ -208,7 +225,7 @@ def _input_for_nothing(survey: Survey, f: str) -> None:
     kind = survey.names[f]
     if kind not in COUNTING | COMPARING:
         return
-    nothing = {said for words in survey.draft.answers.values() for said in words if words[said] == "null"}
+    nothing = {said for meant in survey.draft.answers.values() for said in meant if meant[said] == "null"}
     inputs = survey.inputs(f) if kind in COUNTING else {each[0] for each in survey.inputs(f)}
     for value in sorted(each for each in inputs if type(each) is str and each not in survey.written):
         is_nothing = is_blank(value) or value in survey.placeholders | nothing

@@ -198,8 +198,9 @@ NUMBER_RULES: Final = (
 
 
 def _unmet_condition(answer: _ChangeAnswer) -> Meanings:
-    """`create → AlreadyExists`."""
-    return [answer.refusal] if answer.kind in CONDITIONAL and re.search(UNMET, answer.value) else None
+    """`create → AlreadyExists`, or memcached's `NOT_STORED`."""
+    is_unmet = answer.value == "NOT_STORED" or re.search(UNMET, answer.value)
+    return [answer.refusal] if answer.kind in CONDITIONAL and is_unmet else None
 
 
 def _missing_key(answer: _ChangeAnswer) -> Meanings:

@@ -54,7 +54,17 @@ def _insert(survey: Survey, f: str) -> Meanings:
     return ["write", "create"] if len(survey.distinct(keys)) < len(keys) else ["write"]
 
 
-COMPANY_RULES: Final = (_pop, _take, _beside_dequeue, _insert)
+def _add_of_memcached(survey: Survey, f: str) -> Meanings:
+    """`add → STORED` or `NOT_STORED` writes only if the key is missing.
+
+    No model has that beside `incr`. There, adds that were all refused stay failures, so that the rest is judged.
+    """
+    is_so = survey.names[f] == "add" and not survey.has_lists and survey.said[f] & {"STORED", "NOT_STORED"}
+    lacks_model = not survey.kinds <= {"add", "read", "get", "write", "put", "delete", "cas"}
+    return ["create"] if is_so and ("STORED" in survey.said[f] or not lacks_model) else None
+
+
+COMPANY_RULES: Final = (_pop, _take, _beside_dequeue, _insert, _add_of_memcached)
 
 
 def _told(survey: Survey, f: str) -> set[Any]:

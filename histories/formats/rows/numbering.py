@@ -48,7 +48,13 @@ def split_warnings(after_unknown: Sequence[Any], while_open: Sequence[Any]) -> l
 
 
 def in_columns(
-    path: str, given: Mapping[str, Sequence[Any]], order: Sequence[int], idle: Iterable[Any] = (), gives_up: bool = True
+    path: str,
+    given: Mapping[str, Sequence[Any]],
+    order: Sequence[int],
+    idle: Iterable[Any] = (),
+    gives_up: bool = True,
+    *,
+    for_own_model: bool = False,
 ) -> tuple[Columns, list[str]]:
     """The operations in the `order` of a `Layout`, and warnings. Raises `HistoryError` for anything that is no value.
 
@@ -57,7 +63,7 @@ def in_columns(
 
     A client keeps its number if it is an integer; names get the numbers after the largest. An operation that is invoked
     while the last one is open, or after one of unknown outcome, goes onto a fresh process. That never adds an order
-    between operations. The holder of a lock stays who it is.
+    between operations. The holder of a lock stays who it is, but `for_own_model` no name marks a lock.
     """
     client, f, outcome, ended, line = (given[name] for name in ("process", "f", "outcome", "completed", "line"))
     names = dict.fromkeys((*client, *idle))
@@ -79,7 +85,7 @@ def in_columns(
             return_[each] = position
         if event < 0 or (ended[each] is None and gives_up):
             open_[name] -= 1
-            if return_[each] != NEVER or is_of_lock(f[each]):
+            if return_[each] != NEVER or (not for_own_model and is_of_lock(f[each])):
                 free[name].append(process[each])
     rows = [each for each in order if each >= 0]
     values, numbers = list[Value]([None]), {None: 0}

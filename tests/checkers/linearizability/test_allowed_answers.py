@@ -22,3 +22,18 @@ def test_they_are_those_that_make_the_history_valid(share: float) -> None:
         }
         right = {json.dumps(answer) for answer, verdict in verdicts.items() if verdict.validity == "valid"}
         assert {frozenset(each.answers) for one in verdicts.values() for each in one.evidence} == {frozenset(right)}
+
+
+def test_each_client_keeps_its_order_at_equal_time_stamps(share: float) -> None:
+    draw = random.Random(2)
+    for _ in range(round(100 * share)):
+        writes = [
+            {"client": client, "op": "write", "in": 10 * client + time, "out": None, "call": time, "return": time + 1}
+            for client in (1, 2)
+            for time in range(draw.randint(2, 3))
+        ]
+        read = {"client": 3, "op": "read", "in": None, "call": draw.randint(1, 4), "return": 5}
+        values = (None, *(each["in"] for each in writes))
+        right = {json.dumps(each) for each in values if check([*writes, read | {"out": each}], "register")}
+        (evidence,) = check([*writes, read | {"out": 99}], "register").evidence
+        assert {*evidence.answers} == right
