@@ -174,7 +174,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
 @pytest.mark.parametrize(
     ("place", "code", "headline"),
     [
-        ("run.warnings_of", 2, "INTERRUPTED  the check was interrupted; the history is complete"),
+        ("run.warnings_of", 1, "INVALID  invariant "),  # The history is not checked, but a monitor had seen enough.
         ("run.record_of", 1, "INVALID  "),
         ("keeper.Keeper.results", 1, "INVALID  "),
         ("inquiry.inquiry.observed", 1, "INVALID  "),
@@ -251,13 +251,13 @@ def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("splitbrain.bench.campaign.search.Search._workers_pay_off", lambda _: True)
-    press(f"campaign.pool.{place}", monkeypatch)
+    press(f"campaign.running.pool.{place}", monkeypatch)
     assert main.run([*FAILING, "--seeds", "100"]) == 1
     assert re.findall(r"^[A-Z]+ +seed (\d+)", capsys.readouterr().out, re.MULTILINE) == ["1279", "1280"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("place", ["pool._Worker.begin", "tally.Tally.add"])
+@pytest.mark.parametrize("place", ["running.pool._Worker.begin", "counting.tally.Tally.add"])
 def test_an_interrupted_campaign_counts_the_rows_that_it_has_stored(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -59,7 +59,7 @@ def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
 @pytest.mark.slow
 def test_aimed_runs_learn_there_as_they_do_here(address: str) -> None:
     store = Path(__file__).parents[2] / "helpers" / "compacting_store" / "__init__.py"
-    campaign = ["campaign", str(store), "--world", "simulated", "--seeds", "3", "--time", "2s", "--clients", "1"]
+    campaign = ["campaign", str(store), "--world", "simulated", "--seeds", "3", "--time", "5s", "--clients", "1"]
 
     def tried(*options: str) -> list[list[str]]:
         assert main.run([*campaign, "--seed", "1", "--name", "night", *options]) in (0, 2)
