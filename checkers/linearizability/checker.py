@@ -24,6 +24,7 @@ from ..signatures import Signature, Signatures
 from ..verdict import Evidence, Validity, Verdict
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
+from .engines.registers import is_register
 from .engines.table import BY_NAME
 from .in_columns import FIRST_LOOK, MORE, Known, from_columns
 from .key_verdict import KeyVerdict
@@ -105,7 +106,9 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
 
     def judgements() -> tuple[KeyVerdict, ...]:
         judged = {
-            key: KeyVerdict(key, len(those), results[key], evidence.get(key), _reason(those, results[key], begin))
+            key: KeyVerdict(
+                key, len(those), results[key], evidence.get(key), _reason(model, those, results[key], begin)
+            )
             for key, those in objects.items()
         }
         return tuple([known.valid.get(key) or judged[key] for key in known.keys or judged])
@@ -325,12 +328,13 @@ def _return(operation: Operation | None) -> float:
     return inf if operation is None or operation.return_ is None else operation.return_
 
 
-def _reason(operations: Sequence[Operation], result: EngineResult, begin: int | None) -> str:
+def _reason(model: Model, operations: Sequence[Operation], result: EngineResult, begin: int | None) -> str:
     """Why it is not valid. Times are told in seconds since `begin`, and not at all without it."""
     if result.conflict is not None:
         shown = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
         return f"{result.conflict.anomaly} (operation{'s' * (len(result.conflict.operations) > 1)} {shown})"
-    if result.validity is Validity.INVALID and result.reached is not None:
+    # Registers are mostly decided in columns, which do not record where the search stopped. Their evidence says it.
+    if result.validity is Validity.INVALID and result.reached is not None and not is_register(model):
         return f"the search stopped at operation {result.reached}"
     if result.validity is not Validity.UNKNOWN:
         return result.reason

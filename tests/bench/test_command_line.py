@@ -263,7 +263,7 @@ def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: s
     assert f"runs/ping_pong/{lost}: cannot be written: File too large" in err
     count = len(Path("runs/ping_pong/results.jsonl").read_text().splitlines())
     assert count == 4 or "the finished tests are kept: make room, and go on with --resume" in err
-    assert f"{count} × ping_pong: echo" in out
+    assert f"{min(count + 1, 4)} × ping_pong: echo" in out, "the failure that could not be stored counts too"
     assert not Path("runs/ping_pong/index.html").exists()
     assert out.splitlines()[-2] == "Results: runs/ping_pong/results.jsonl"
 

@@ -33,8 +33,8 @@ def test_a_failure_shows_the_smallest_case_and_how_to_see_it_again(
     assert small.startswith("  splitbrain replay runs/verify/")
     directory = small.rpartition(" ")[2]
     assert (tmp_path / directory / "report.html").exists()
-    assert keep == f"  splitbrain shrink {directory} --emit-test test_accepted_first.py"
-    assert re.fullmatch(r"Shrunk from 1\d\d to 1 operation. The original run:", left)
+    assert keep == f"  splitbrain shrink {directory} --emit-test test_stale_read.py"
+    assert re.fullmatch(r"Shrunk from 1\d\d to \d operations. The original run:", left)
     assert whole.startswith("  splitbrain run primary_backup --bug no-backup-ack")
 
 

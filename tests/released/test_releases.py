@@ -21,6 +21,9 @@ CORRECTED = {
 """Lines that were wrong: no model knew what an `increment` is, and a history without one answer was valid."""
 NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
 """Files that a release refused, with the exit code that the release gave them once their fields were named."""
+NOW_CRASHES = '"$U/tested_ledger.py" --world simulated --faults "$U/plan.json"'
+"""This server appends behind the zeros that ext4 can leave in its log, and then cannot read the log. It passes only on
+the former disk, which left none."""
 READS_LATEST = re.compile(" latest|replay --")
 IN_ONE_FOLDER = ["0.6"]
 """The releases whose command lines build on each other."""
@@ -37,6 +40,9 @@ def commands() -> Iterator[object]:
                 script = f"{before}; {command}" if READS_LATEST.search(command) and "&&" not in command else command
                 marks = [needs_tracer] if "--world simulated" in script else []
                 expected = NOW_READ.get(command, int(code))
+                if NOW_CRASHES in command and code == "0":
+                    yield pytest.param(release, script, 1, id=f"{release.name} with zeros {command}", marks=marks)
+                    script += " --planner 4"
                 yield pytest.param(release, script, expected, id=f"{release.name} {command}", marks=marks)
                 before = command
 

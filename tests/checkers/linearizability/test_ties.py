@@ -62,7 +62,8 @@ def test_every_order_within_a_time_stamp_is_tried_and_each_client_keeps_its_own(
         rows = list(drawn(random))
         possible = is_possible(rows)
         seen[possible] += 1
-        assert verdict(rows) is (Validity.VALID if possible else Validity.INVALID), rows
+        passed = Validity.VALID if any(each["op"] == "read" for each in rows) else Validity.UNKNOWN  # or is vacuous
+        assert verdict(rows) is (passed if possible else Validity.INVALID), rows
     assert min(seen.values()) > 50
 
 

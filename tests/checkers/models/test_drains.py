@@ -64,7 +64,8 @@ def test_verdicts_are_those_of_who_drains_element_by_element(name: str, in_order
     seen: Counter[bool] = Counter()
     for operations in drained_queues.histories(300, in_order=in_order, twice=twice):
         expected = drained_queues.is_possible(operations, in_order=in_order)
-        assert (check(History(tuple(operations)), name).validity == "valid") == expected, operations
+        (verdict,) = check(History(tuple(operations)), name).verdicts  # With only enqueues, the grade is vacuous.
+        assert (verdict.validity == "valid") == expected, operations
         seen[expected] += 1
     assert min(seen.values()) > 15
 
