@@ -27,14 +27,14 @@ def test_a_failure_shows_the_smallest_case_and_how_to_see_it_again(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     with pytest.raises(AssertionError) as raised:
-        verify(system="primary_backup", bug="no-backup-ack", seed=0)
+        verify(system="primary_backup", bug="no-backup-ack", faults="none", seed=0)
     first, *_, small, _, keep, left, whole = str(raised.value).splitlines()
     assert first.startswith("INVALID  ")
     assert small.startswith("  splitbrain replay runs/verify/")
     directory = small.rpartition(" ")[2]
     assert (tmp_path / directory / "report.html").exists()
-    assert keep == f"  splitbrain shrink {directory} --emit-test test_stale_read.py"
-    assert re.fullmatch(r"Shrunk from 1\d\d to \d operations. The original run:", left)
+    assert keep == f"  splitbrain shrink {directory} --emit-test test_accepted_first.py"
+    assert re.fullmatch(r"Shrunk from 1\d\d to 1 operation. The original run:", left)
     assert whole.startswith("  splitbrain run primary_backup --bug no-backup-ack")
 
 

@@ -1,6 +1,5 @@
 """A small server in Python with its adapter, in the simulated world. tests/systems/external has real databases."""
 
-import re
 import sys
 from pathlib import Path
 from random import Random
@@ -152,7 +151,8 @@ def test_the_adapter_prepares_a_server_in_that_server_s_own_temporary_folder() -
 def test_a_server_that_stops_at_a_limit_is_told_the_limit() -> None:
     with pytest.raises(ContractError) as raised:
         simulated("with_message_queue")
-    assert re.match("n1 called mq_open.*; this limit", raised.value.__notes__[0])
+    assert "called mq_open, which is not simulated" in str(raised.value)
+    assert raised.value.__notes__[0].startswith("this limit of the simulator may be the cause")
 
 
 @pytest.mark.slow

@@ -64,8 +64,9 @@ def test_verdicts_are_those_of_who_drains_element_by_element(name: str, in_order
     seen: Counter[bool] = Counter()
     for operations in drained_queues.histories(300, in_order=in_order, twice=twice):
         expected = drained_queues.is_possible(operations, in_order=in_order)
-        (verdict,) = check(History(tuple(operations)), name).verdicts  # With only enqueues, the grade is vacuous.
-        assert (verdict.validity == "valid") == expected, operations
+        has_answers = any(each.f != "enqueue" and each.outcome == "ok" for each in operations)
+        passed = "valid" if has_answers else "unknown"  # With only enqueues, it is vacuous.
+        assert check(History(tuple(operations)), name).validity == (passed if expected else "invalid"), operations
         seen[expected] += 1
     assert min(seen.values()) > 15
 
