@@ -4,17 +4,21 @@ no stall            If the other faults alone fail, the failure has no stall poi
 a suspect alone     Threads stand only at one point, and at most of its visits. If that fails, the point is the place.
 the first n stalls  The first suspects are the stalls around the failure. The smallest n that fails names the next.
 several suspects    A race may need two threads to stand. If the likeliest points fail together, they are thinned out.
+other points        A thread that stands with a lock lines up others, and these then race elsewhere. So if no operation
+                    has overtaken the stall, further runs look for a point at which one does.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace as changed
 from itertools import islice
+from typing import Final
 
 from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.aiming import tuning
-from splitbrain.nemesis.aiming.stall_sites import STALL
+from splitbrain.nemesis.aiming.stall_sites import NEVER, STALL
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.failure import Failure, failure_of
 from splitbrain.reports.stalls import kills_during
@@ -25,6 +29,11 @@ from ..driving.result import with_place
 from ..run import RunResult
 from .risks import Run
 from .stalls import with_stalls
+
+NOT_OVERTAKEN: Final = (
+    "no operation of the failure came and went while the thread stood at the place. If that thread holds a lock, "
+    "the race may lie between those that waited for it"
+)
 
 
 def blame_stalls(result: RunResult, run: Run, tell: Callable[[RunResult], None]) -> None:
@@ -41,24 +50,26 @@ def blame_stalls(result: RunResult, run: Run, tell: Callable[[RunResult], None])
         if not (blame.fails_at_one(suspects, tuning.LAST_SUSPECTS) or blame.fails_at_several(suspects)):
             return
     blame.drop_later_stalls()
+    if _is_in_window(blame.result):
+        tell(_blaming(blame.result))
+        return
+    tell(_blaming(blame.result, NOT_OVERTAKEN))
+    if racing := _behind_lock(result, blame.result, run):
+        tell(_blaming(racing))
     tell(_blaming(blame.result))
 
 
 class _Blame:
     def __init__(self, result: RunResult, run: Run, tell: Callable[[RunResult], None]) -> None:
         self.result = result
-        self._failure, self._run, self._tell = failure_of(result), run, tell
+        self._first, self._run, self._tell = result, run, tell
         self._cleared: set[str] = set()
 
     def fails(self, test: Test) -> bool:
-        """A failed run becomes the result. One race gives various anomalies, so any of the same checker counts."""
+        """A failed run becomes the result."""
         repeat = self._run(test)
-        first, failure = self._failure, failure_of(repeat)
-        if not (
-            first
-            and failure
-            and (first.finder == failure.finder if first.kind == "answer" else first.resembles(failure))
-        ):
+        if not _is_same_race(self._first, repeat):
+            return False
             return False
         self.result = repeat
         self._tell(repeat)
@@ -100,6 +111,61 @@ class _Blame:
         most = tuning.KILLS_AT_SUSPECT * len(sites) if stalls.endings and _shows_late(self.result) else None
         rules = {"only": tuple(sites), "most": most, "tried": (), "spared": (), "shortest": stalls.longest // 2}
         return self.fails(with_stalls(self.result.test, **rules))
+
+
+def _behind_lock(first: RunResult, placed: RunResult, run: Run) -> RunResult | None:
+    """A run that fails with stalls at one point in the window of the race."""
+    assert first.plan.stalls is not None
+    spared = {*first.plan.stalls.spared, *_sites(_stalls(placed))}
+    tried = first
+    for more in range(1, tuning.BEHIND_LOCKS + 1):
+        left_out = tuple(sorted(spared | _blocking_sites(tried)))
+        tried = run(with_stalls(replace(first.test, seed=first.test.seed + more), spared=left_out))
+        if not _is_same_race(first, tried):
+            continue
+        blame = _Blame(tried, run, tell=lambda _: None)
+        overtaken = [each for each in _suspects(tried) if _is_overtaken(each, _failed_operations(tried))]
+        if blame.fails_at_one(overtaken, tuning.FIRST_SUSPECTS):
+            blame.drop_later_stalls()
+            if _is_in_window(blame.result) and not blame.fails(_without_stalls(blame.result)):
+                return blame.result
+            spared.update(_sites(_stalls(blame.result)))
+    return None
+
+
+def _is_same_race(result: RunResult, repeat: RunResult) -> bool:
+    """One race gives various anomalies, so any of the same checker counts."""
+    first, failure = failure_of(result), failure_of(repeat)
+    if first is None or failure is None:
+        return False
+    return first.finder == failure.finder if first.kind == "answer" else first.resembles(failure)
+
+
+def _is_in_window(result: RunResult) -> bool:
+    """Whether the harm was done while the last thread stood, as far as the history can tell."""
+    last = _stalls(result)[-1]
+    is_killed = any(kills_during(last, result.record.effects))
+    return is_killed or _is_overtaken(last, _failed_operations(result))
+
+
+def _failed_operations(result: RunResult) -> Sequence[Operation]:
+    """The operations on the key of the failure; all if it has no key. Evidence alone may lack the racing one."""
+    failure = failure_of(result)
+    keys = [each.key for each in failure.operations] if failure else []
+    return [each for each in result.history.operations if not keys or each.key in keys]
+
+
+def _is_overtaken(stall: Effect, operations: Iterable[Operation]) -> bool:
+    """Whether one of these came and went while the thread stood."""
+    start, end = stall.started or 0, (stall.stopped or NEVER) - tuning.BEFORE_END
+    return any(start <= each.invoked and (each.completed or NEVER) <= end for each in operations)
+
+
+def _blocking_sites(result: RunResult) -> set[str]:
+    """The points at which no stall was overtaken. A lock may be held there, or by another thread that stood."""
+    stalls, operations = _stalls(result), result.history.operations
+    overtaken = {*_sites(each for each in stalls if _is_overtaken(each, operations))}
+    return {*_sites(stalls)} - overtaken
 
 
 def _without_stalls(result: RunResult) -> Test:
@@ -159,11 +225,12 @@ def _last_stalls(result: RunResult) -> Iterator[Effect]:
     yield from reversed(stalls)
 
 
-def _blaming(result: RunResult) -> RunResult:
+def _blaming(result: RunResult, *warnings: str) -> RunResult:
     """The result as a run with this blame in its plan would give it."""
     test = with_stalls(result.test, is_blamed=True)
     assert test.plan is not None
     record = replace(with_place(result.record, len(test.plan.blamed)), command=command(test))
+    record = replace(record, warnings=(*record.warnings, *warnings))
     return changed(result, test=test, plan=test.plan, record=record)
 
 

@@ -52,7 +52,8 @@ class StallDraws:
         if self._paid_until > now + credit:  # Only the time is left in which another thread stands anyway.
             length = min(length, self._covered_until - now)
         has_room = standing < tuning.TOGETHER + is_behind and length >= rules.shortest
-        stands = length if may_stand and has_room and random.random() < chance else 0
+        is_drawn = random.random() < chance and self._is_in_turn(site, now)
+        stands = length if may_stand and has_room and is_drawn else 0
         if stands:
             self._tries[site] += 1
             self._pay(now, stands)
@@ -69,6 +70,16 @@ class StallDraws:
         self._latest.append((point.site, weight))
         usual = sum(self._tries[site] / its_weight for site, its_weight in self._latest) / len(self._latest)
         return weight * 0.5 ** max(0, level - usual), level + 1 < usual * tuning.FAR_BEHIND
+
+    def _is_in_turn(self, site: str, now: int) -> bool:
+        """Whether the site is among those of this phase.
+
+        A compaction that stands at each of its points finds all keys overwritten before it comes to its race.
+        """
+        phase = str(now // tuning.PHASE)
+        share = stream(self._seed, "stall", "phase", phase).choice(tuning.POINTS_OF_PHASE)
+        share = max(share, tuning.LEAST_POINTS / len(self._visits))
+        return bool(self._rules.only) or stream(self._seed, "stall", "phase", phase, site).random() < share
 
     def _pay(self, now: int, length: int) -> None:
         """Time in which several threads stand counts once."""

@@ -120,6 +120,8 @@ PLAIN_RUNS: Final = 2
 """The share of the time with stalls in a run with drawn faults. So many first runs, and every second one, have none."""
 FIRST_SUSPECTS, LAST_SUSPECTS = 3, 3
 """The points that a blame tries alone, before and after it has dropped the stalls that came too late."""
+BEHIND_LOCKS: Final = 8
+"""So many further runs look for the racing thread, if the one at the place has only held up others."""
 BEHIND_WRITE: Final = 20 * MILLISECOND
 """A follower may apply a write so long after its client has got the answer."""
 KILLS_AT_SUSPECT: Final = 6
@@ -189,6 +191,10 @@ AT_FIRST_VISIT: Final = 1 / 16
 """The longest rest and the chance of a stall at a point's first visit. The first request passes hundreds of points."""
 PLAIN_POINT: Final = 1 / 4
 """The weight of a point that is not known to synchronize, or lies in the standard library."""
+PHASE: Final = SECOND
+POINTS_OF_PHASE: Final = (1, 1 / 4, 1 / 16)
+LEAST_POINTS: Final = 12
+"""In each phase of this length, threads stand only at one of these shares of the points, but at about so many."""
 COMPARED_VISITS: Final = 64
 FAR_BEHIND, CREDIT_OF_RARE = 2 / 3, 4
 """A point with less than this share of the tries of the latest visits is rare, as those of a compaction are.

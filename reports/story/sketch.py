@@ -71,6 +71,8 @@ def draft_of_evidence(
     told = [with_name(_operation(each, names[each.process], servers, contacts), evidence) for each in shown]
     answered = told[-1].halves[1].time if told[-1].halves else wrong.completed or wrong.invoked
     told[-1] = replace(told[-1], time=answered)  # the wrong answer comes last
+    held = [each for each in _held_by_stalls(history, faults, wrong) if each not in shown]
+    told[:0] = (_operation(each, names[each.process], servers, contacts) for each in held)
 
     missed = max(others, key=lambda each: each.invoked, default=wrong)
     first, last = min(each.invoked for each in shown), max(each.completed or each.invoked for each in shown)
@@ -135,6 +137,17 @@ def _recorded(evidence: Evidence, history: History) -> list[Operation]:
     if evidence.anomaly == ANOTHER_KEY and (write := write_to_another_key(history, evidence)):
         indexes.add(write.index)
     return [each for each in history.operations if each.index in indexes]
+
+
+def _held_by_stalls(history: History, faults: Sequence[Hit], wrong: Operation) -> Iterator[Operation]:
+    """The operations that the threads at the failure's place may have served.
+
+    A read that fills a cache too late gets a right answer itself, so no evidence has it.
+    """
+    for stall in (each for each in faults if each.family == "stall" and each.place and each.stop):
+        halfway = (stall.start + (stall.stop or 0)) // 2
+        begun = (each for each in history.operations if each.key == wrong.key and each.invoked <= stall.start)
+        yield from [each for each in begun if (each.completed or 0) > halfway][-1:]
 
 
 def _fitting(groups: Iterable[Sequence[Sentence]], room: int) -> list[Sentence]:

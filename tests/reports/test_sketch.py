@@ -1,5 +1,7 @@
 """The story of a violation where no messages are known."""
 
+from dataclasses import replace as changed
+
 import pytest
 from msgspec.structs import replace
 from samples.handmade import MS, Step, build, judge, record
@@ -210,3 +212,12 @@ def test_the_heading_of_a_valid_run_is_its_first_clause() -> None:
     page = render(record(grade="valid", sentence=sentence, findings=()), build(STALE[:2]), [])
     assert "<h1>3 operations linearizable</h1>" in page
     assert "Errors: 182 × long" in page
+
+
+def test_the_read_whose_thread_stood_is_told_although_no_evidence_has_it() -> None:
+    writes = [(0, "write", 1, None, "ok", 0, 1), (0, "write", 2, None, "ok", 20, 21)]
+    reads = [(1, "read", None, 1, "ok", 10, 41), (0, "read", None, 1, "ok", 50, 51)]
+    history = build([writes[0], reads[0], writes[1], reads[1]], nemesis=during("stall", 11, 40, "n1"))
+    faults = [changed(each, place="in `fill`") for each in hits_of(history)]
+    draft = draft_of_evidence(history, [judge(history, "stale read", [0, 2, 3])], None, faults)
+    assert [each.operation for each in ended(draft, faults).sentences] == [0, 1, None, 2, None, 1, 3]

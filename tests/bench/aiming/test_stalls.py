@@ -55,10 +55,10 @@ def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
 
 
 @pytest.mark.slow
-def test_a_search_finds_the_race_and_names_its_function(store):
+def test_a_search_finds_the_race_and_names_its_window(store):
     """A stall with the lock held shows the race too: the threads that wait for the lock then take it in the window."""
     printed = module("splitbrain", "run", STORE, "--until-failure", "--seed=1", "--seeds=12", "-j1", "--no-shrink")
-    assert re.search(r"a thread of n1 stood for \d+ ms in `swap` \(store.c:\d+\), .*; meanwhile .*`swap`", printed)
+    assert re.search(r"a thread of n1 stood for \d+ ms in `swap` \(store.c:1[67]\), .*; meanwhile .*`swap`", printed)
     assert "This replays it exactly" in printed
     assert "stall: in " in Path("runs/sites.json").read_text()
 
