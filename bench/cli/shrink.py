@@ -28,6 +28,7 @@ from ..judging.stages import judging
 from ..keeper import results_of
 from ..run import RunResult
 from ..second_failures import SecondFailures, second_failure_lines
+from ..shrinking.checkpoint import keep_original
 from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
 from ..shrinking.search import renumbered
@@ -109,6 +110,9 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
             others.see(result)
             show([Line("That repeat did not end as before. The smallest run that has failed:")])
             result = _stored(shrinking, where)
+    original = shrinking.checkpoint.original or before.test
+    if result.directory is not None and result.directory != path:
+        keep_original(original, result.directory)
     link_latest(runs_dir, result.directory)
     for other in others.beside(replace(before, directory=result.directory)):
         show(second_failure_lines(other.record.sentence, other.record.command, other.record.warnings))
@@ -116,7 +120,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     if shrunk.interrupted:
         show([shrink_hint(test, result.directory or path, is_begun=True)])
     if emit_test is not None:
-        _write(emit_test, emitted(result, emit_test.parent, before.test))
+        _write(emit_test, emitted(result, emit_test.parent, original))
         show([Line(f"Test: {shown_path(emit_test)}", "dim")])
     search = {"attempts": shrunk.runs, "finished": not shrunk.interrupted}
     more = {"recorded": shown_path(path), **search, "emitted": path_of(emit_test)}

@@ -27,6 +27,8 @@ class Checkpoint(msgspec.Struct, kw_only=True):
     event_log: str = ""
     """The hash of the run that is shrunk."""
     smallest: Test | None = None
+    original: Test | None = None
+    """The test that found the failure, if this run is itself a result of shrinking."""
     passes: int = 0
     """The number of passes of the schedule that are complete."""
     tried: set[str] = set()
@@ -55,4 +57,10 @@ def checkpoint_of(result: RunResult, directory: Path) -> Checkpoint:
     """The checkpoint from which this run is shrunk. Trials with other code prove nothing about it."""
     stored, provenance = read_checkpoint(directory), provenance_of(result.test)
     is_current = (stored.provenance, stored.event_log) == (provenance, result.record.event_log)
-    return stored if is_current else Checkpoint(provenance=provenance, event_log=result.record.event_log)
+    fresh = Checkpoint(provenance=provenance, event_log=result.record.event_log, original=stored.original)
+    return stored if is_current else fresh
+
+
+def keep_original(original: Test, directory: Path) -> None:
+    """Store beside a shrunk run which test it comes from, because `--emit-test` writes both."""
+    msgspec.structs.replace(read_checkpoint(directory), original=original).save(directory)

@@ -39,6 +39,7 @@ def after(tmp_path_factory):
     folder /= "kv"
     build([])
     python("splitbrain run kv.py --seed 1 --until-failure")
+    python("splitbrain shrink")  # The next command begins at its result, and must still know the original run.
     python("splitbrain shrink --emit-test test_kept.py")
     return lambda changes: build(changes) or python("pytest -q test_kept.py")
 
