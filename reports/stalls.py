@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from splitbrain.nemesis.aiming.tuning import AFTER_END
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Effect
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -22,9 +23,9 @@ def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
 
 
 def kills_during(stall: Effect, effects: Sequence[Effect]) -> Iterator[Effect]:
-    """The faults that have killed the server while its thread stood."""
+    """The faults that have killed the server while its thread stood, or just after."""
     kills = (each for each in effects if each.family in KILLS and {*each.targets} & {*stall.targets})
-    return (each for each in kills if _covers(stall, each.started or 0))
+    return (each for each in kills if _covers(stall, each.started or 0, AFTER_END))
 
 
 def stall_before_crash(server: str, time: int, effects: Sequence[Effect]) -> str:

@@ -49,6 +49,7 @@ def blame_stalls(result: RunResult, run: Run, tell: Callable[[RunResult], None])
         suspects = list(_last_stalls(blame.result))
         if not (blame.fails_at_one(suspects, tuning.LAST_SUSPECTS) or blame.fails_at_several(suspects)):
             return
+    blame.drop_needless_kills()
     blame.drop_later_stalls()
     if _is_in_window(blame.result):
         tell(_blaming(blame.result))
@@ -56,7 +57,6 @@ def blame_stalls(result: RunResult, run: Run, tell: Callable[[RunResult], None])
     tell(_blaming(blame.result, NOT_OVERTAKEN))
     if racing := _behind_lock(result, blame.result, run):
         tell(_blaming(racing))
-    tell(_blaming(blame.result))
 
 
 class _Blame:
@@ -69,7 +69,6 @@ class _Blame:
         """A failed run becomes the result."""
         repeat = self._run(test)
         if not _is_same_race(self._first, repeat):
-            return False
             return False
         self.result = repeat
         self._tell(repeat)
@@ -93,6 +92,11 @@ class _Blame:
                 sites = fewer
         return True
 
+    def drop_needless_kills(self) -> None:
+        """Otherwise the place would name a kill for a race in memory."""
+        if any(any(kills_during(each, self.result.record.effects)) for each in _stalls(self.result)):
+            self.fails(with_stalls(self.result.test, endings=()))
+
     def drop_later_stalls(self) -> None:
         """Afterwards the run fails with its last stall, and not without it. All before that stall stays the same."""
         stalls = _stalls(self.result)
@@ -108,7 +112,8 @@ class _Blame:
     def _fails_at(self, sites: list[str]) -> bool:
         stalls = self.result.plan.stalls
         assert stalls is not None
-        most = tuning.KILLS_AT_SUSPECT * len(sites) if stalls.endings and _shows_late(self.result) else None
+        kills_often = stalls.endings and not stalls.after_checkpoints
+        most = tuning.KILLS_AT_SUSPECT * len(sites) if kills_often and _shows_late(self.result) else None
         rules = {"only": tuple(sites), "most": most, "tried": (), "spared": (), "shortest": stalls.longest // 2}
         return self.fails(with_stalls(self.result.test, **rules))
 
@@ -126,6 +131,7 @@ def _behind_lock(first: RunResult, placed: RunResult, run: Run) -> RunResult | N
         blame = _Blame(tried, run, tell=lambda _: None)
         overtaken = [each for each in _suspects(tried) if _is_overtaken(each, _failed_operations(tried))]
         if blame.fails_at_one(overtaken, tuning.FIRST_SUSPECTS):
+            blame.drop_needless_kills()
             blame.drop_later_stalls()
             if _is_in_window(blame.result) and not blame.fails(_without_stalls(blame.result)):
                 return blame.result
@@ -195,7 +201,8 @@ def _suspects(result: RunResult) -> list[Effect]:
         start, end = stall.started or 0, stall.stopped or failure.time
         holds_one = any(first <= start and end - tuning.BEFORE_END <= last for first, last in spans)
         is_overtaken = any(start <= first and last <= end for first, last in spans)
-        return holds_one + 2 * is_overtaken, end
+        is_killed = holds_one and any(kills_during(stall, result.record.effects))
+        return holds_one + 2 * (is_overtaken or is_killed), end
 
     return sorted((each for each in _stalls(result) if (each.started or 0) < failure.time), key=weight, reverse=True)
 

@@ -30,8 +30,9 @@ def stalling(test: Test, table: SiteTable, *, ends_with_kills: bool) -> Test:
     """The test with stalls as its only faults, apart from the kills at their ends."""
     tried, spared = tuple(sorted(table.tried.items())), tuple(sorted(table.failing))
     stalls = replace(stalls_for(test.timeout), tried=tried, spared=spared)
-    if ends_with_kills and (endings := _endings(test)):
-        stalls = replace(stalls, endings=endings, shortest=stalls.longest // 3)
+    stalls = replace(stalls, endings=_endings(test), after_checkpoints=not ends_with_kills)
+    if ends_with_kills and stalls.endings:
+        stalls = replace(stalls, shortest=stalls.longest // 3)
     return replace(test, plan=Plan((), Outline(test.time, backs_off=True), stalls=stalls))
 
 

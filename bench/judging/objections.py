@@ -79,7 +79,7 @@ def _waits_for_point(fault: Fault) -> bool:
 def _site_is_gone(fault: Fault) -> str:
     assert isinstance(fault.at, Trigger)
     return (
-        f": no server came to the site {fault.at.type!r}; if a fix has removed this step, "
+        f": no server came to the point {fault.at.type!r}; if a fix has removed this step, "
         "remove this test and search again with --until-failure"
     )
 

@@ -52,7 +52,9 @@ def at_present_sites(result: RunResult, run: Run) -> Iterator[RunResult]:
     lost = lost_sites(result)[0]
     if kind_of(lost) == STALL:  # A fix moves the locks, so threads stand at all points.
         plan = result.plan
-        stalls = replace(stalls_for(test.timeout), endings=plan.stalls.endings if plan.stalls else ())
+        stalls = stalls_for(test.timeout)
+        if plan.stalls:
+            stalls = replace(stalls, endings=plan.stalls.endings, after_checkpoints=plan.stalls.after_checkpoints)
         yield from (
             run(replace(test, seed=test.seed + more, plan=replace(plan, stalls=stalls))) for more in range(AIMED_RUNS)
         )

@@ -113,7 +113,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
         _note_excuses(result)
         results.append(result)
     advice = "search again with --until-failure"
-    gone = f"no server comes to the site {lost[0]!r} any more" if lost else ""
+    gone = f"no server comes to the point {lost[0]!r} any more" if lost else ""
     if lost and not any(effect.place for each in results for effect in each.record.effects):
         raise SkipTest(f"inert: this test no longer tests anything, because {gone}: {advice}")
     if (

@@ -2,6 +2,13 @@
 
 A point rests after each visit, and the longer the more points are in use. So each gets about equally many stalls,
 however often threads come by: a rare point is tried at most visits, and one in a loop hardly more often.
+
+A run has three kinds of phases, because stalls get in each other's way:
+
+all points     finds the races between two requests soonest.
+few points     lets a compaction come to its race. After a stall at each point, it would find all keys overwritten.
+open points    are those at which a standing thread has not held up the writes of others. Some threads stand all the
+               time, so they do when a compaction or a checkpoint passes.
 """
 
 import heapq
@@ -35,6 +42,9 @@ class StallDraws:
         self._visits: Counter[tuple[str, str]] = Counter()
         self._resting: defaultdict[str, list[int]] = defaultdict(list)
         """For each server, a heap of the times at which its points in use come back."""
+        self._open: set[str] = set()
+        self._next_open = 0
+        """The earliest time of the next stall in a phase of open points."""
         self._covered_until = self._paid_until = 0
         """The end of the last stall, and the time by which the stalls so far are within their share of the time."""
 
@@ -45,19 +55,37 @@ class StallDraws:
             return Draw(0, NEVER)
         self._visits[server, site] += 1
         random = stream(self._seed, "stall", server, site, str(self._visits[server, site]))
-        length = round(log_uniform(random, rules.shortest, rules.longest))
         is_first = self._visits[server, site] == 1
         chance, is_behind = self._chance(point, is_first=is_first)
-        credit = rules.longest * (tuning.CREDIT_OF_RARE if is_behind else 1)
-        if self._paid_until > now + credit:  # Only the time is left in which another thread stands anyway.
-            length = min(length, self._covered_until - now)
+        is_open_phase = self._is_open_phase(now)
+        if is_open_phase:
+            length = rules.longest if site in self._open and now >= self._next_open else 0
+        else:
+            length = self._length(random, now, is_behind=is_behind) if self._is_in_turn(site, now) else 0
         has_room = standing < tuning.TOGETHER + is_behind and length >= rules.shortest
-        is_drawn = random.random() < chance and self._is_in_turn(site, now)
-        stands = length if may_stand and has_room and is_drawn else 0
+        stands = length if may_stand and has_room and random.random() < chance else 0
         if stands:
             self._tries[site] += 1
-            self._pay(now, stands)
+            if is_open_phase:
+                self._next_open = now + round(stands * tuning.BETWEEN_OPEN)
+            else:
+                self._pay(now, stands)
         return Draw(stands, stands + 1 + self._rest(server, now, random, is_first=is_first))
+
+    def learn_open(self, site: str) -> None:
+        """Other threads have gone on writing while one stood at this site."""
+        self._open.add(site)
+
+    def _length(self, random: Random, now: int, *, is_behind: bool) -> int:
+        length = round(log_uniform(random, self._rules.shortest, self._rules.longest))
+        credit = self._rules.longest * (tuning.CREDIT_OF_RARE if is_behind else 1)
+        if self._paid_until > now + credit:  # Only the time is left in which another thread stands anyway.
+            return min(length, self._covered_until - now)
+        return length
+
+    def _is_open_phase(self, now: int) -> bool:
+        is_possible = self._rules.after_checkpoints and self._open and not self._rules.only
+        return bool(is_possible) and now // tuning.PHASE % tuning.CYCLE >= tuning.CYCLE - tuning.OPEN_PHASES
 
     def _chance(self, point: StallPoint, *, is_first: bool) -> tuple[float, bool]:
         """The chance halves with each try that the site is ahead of the others. Also says whether it is far behind."""
@@ -72,10 +100,7 @@ class StallDraws:
         return weight * 0.5 ** max(0, level - usual), level + 1 < usual * tuning.FAR_BEHIND
 
     def _is_in_turn(self, site: str, now: int) -> bool:
-        """Whether the site is among those of this phase.
-
-        A compaction that stands at each of its points finds all keys overwritten before it comes to its race.
-        """
+        """Whether the site is among those of this phase."""
         phase = str(now // tuning.PHASE)
         share = stream(self._seed, "stall", "phase", phase).choice(tuning.POINTS_OF_PHASE)
         share = max(share, tuning.LEAST_POINTS / len(self._visits))

@@ -62,5 +62,10 @@ def meanwhile(standing: StallPoint, passed: Iterable[StallPoint]) -> str:
     nearest = sorted(passed, key=distance)[:LOOKED_UP]
     in_code = [each for each in nearest if each.symbol and distance(each)[:3] == distance(nearest[0])[:3]]
     names = [f"`{name}`" for name in dict.fromkeys(each.function() for each in in_code or nearest)][:NAMED]
-    listed = " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
-    return listed and f"{'ran' if in_code else 'called'} {listed}"
+    return f"{'ran' if in_code else 'called'} {listed(names)}" if names else ""
+
+
+def listed(names: Iterable[str]) -> str:
+    """Such as: a, b and c."""
+    *others, last = [*names] or [""]
+    return f"{', '.join(others)} and {last}" if others else last

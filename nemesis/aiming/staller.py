@@ -3,6 +3,7 @@
 A drawn stall becomes a fault with a trigger, like a written one. So it can be repeated without the others.
 """
 
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import count
@@ -19,9 +20,10 @@ from ..levers import Levers
 from ..plan import Plan
 from ..selection import limit
 from . import tuning
+from .file_sites import DESTROYING
 from .site_kinds import Point, kind_of
 from .stall_draws import StallDraws
-from .stall_sites import NEVER, STALL, Answer, StallPoint, meanwhile
+from .stall_sites import NEVER, STALL, Answer, StallPoint, listed, meanwhile
 
 if TYPE_CHECKING:
     from ..injector import LeverInjector
@@ -43,6 +45,8 @@ class _Standing:
     """The points that other threads of the server have passed meanwhile, as far as they were seen."""
     synced: dict[str, None] = field(default_factory=dict)
     """The same for the files that they have synced."""
+    syncs: int = 0
+    has_seen_checkpoint: bool = False
     is_doomed: bool = False
 
 
@@ -66,6 +70,8 @@ class Staller:
         self._drawn = 0
         self._due: dict[tuple[str, str], int] = {}
         """When the rest of each site ends, by the clock of its server."""
+        self._syncs: Counter[str] = Counter()
+        """The syncs of each server since it last discarded data."""
         self._standing: dict[int, _Standing] = {}
         self._explains = 0 < len(plan.stalls.only if plan.stalls else self._planned) <= tuning.EXPLAINED_SITES
         """Whether stalls get their lines of source code, and the work of the other threads."""
@@ -101,10 +107,15 @@ class Staller:
 
     def see(self, server: str, point: Point) -> None:
         """A thread has come to a point of any kind."""
-        for each in self._overtaken_at(server):
-            call, _, file = point.operation.partition(" ")
-            if call == "sync":
+        call, _, file = point.operation.partition(" ")
+        if call == "sync":
+            self._syncs[server] += 1
+            for each in self._overtaken_at(server):
                 each.synced[file] = None
+                each.syncs += 1
+        elif call in DESTROYING and self._syncs.pop(server, 0) >= tuning.SYNCS_OF_CHECKPOINT:
+            for each in self._overtaken_at(server):
+                each.has_seen_checkpoint = True
 
     def began(self, fault: Fault) -> None:
         """A fault has begun. Stalls elsewhere give way to a server that is stopped."""
@@ -118,7 +129,7 @@ class Staller:
                     self._injector.points.due.pop(each.server, None)
         elif self._rules and self._rules.endings and fault.unit >= self._first_unit:
             wait = max(0, fault.lasts - tuning.BEFORE_END)
-            self._time.call(wait, self._end_with_kill, fault.unit, wait)
+            self._time.call(wait, self._decide_on_kill, fault.unit, wait)
 
     def ended(self, unit: int) -> None:
         """A fault is over. The effect of a stall gets the words for a story."""
@@ -126,9 +137,11 @@ class Staller:
         if standing is None:
             return
         self._simulator.end_stall(standing.server, unit)
+        if self._draws and standing.syncs > 1:  # The first may have been under way.
+            self._draws.learn_open(standing.point.site)
         if effect.place is None or not self._explains:
             return
-        files = " and ".join(f"`{each}`" for each in standing.synced)
+        files = listed("the directory" if each == "." else f"`{each}`" for each in standing.synced)
         deeds = ", and ".join(filter(None, (meanwhile(standing.point, standing.passed), files and f"synced {files}")))
         others = "other threads" if " and " in deeds else "another thread"
         words = standing.point.in_source() + (deeds and f"; meanwhile {others} {deeds}")
@@ -155,11 +168,26 @@ class Staller:
             self.done_at = now + stands
         return True
 
-    def _end_with_kill(self, unit: int, wait: int) -> None:
-        """Other threads may have made durable what this one has half done. Without a sync, any other kill would do."""
+    def _decide_on_kill(self, unit: int, wait: int) -> None:
+        """A stall is about to end. A kill may show one of two harms; without these, any other kill would do.
+
+        Other threads have synced what this one has half done: the kill must come before it does the rest.
+        A checkpoint has missed this thread's write, and dropped its log: the kill must come after the answer.
+        """
         assert self._rules is not None
         standing = self._standing.get(unit)
-        if standing is None or standing.is_doomed or not standing.synced:
+        if standing is None:
+            return
+        if not self._rules.after_checkpoints and standing.synced:
+            self._kill(standing, unit, wait)
+        elif standing.has_seen_checkpoint:
+            self._time.call(tuning.AFTER_END, self._kill, standing, unit, wait + tuning.AFTER_END)
+
+    def _kill(self, standing: _Standing, unit: int, wait: int) -> None:
+        assert self._rules is not None
+        others = self._standing_at(standing.server)
+        is_too_early = self._rules.after_checkpoints and any(each.has_seen_checkpoint for each in others)
+        if standing.is_doomed or is_too_early or self._draws is None:
             return
         family = stream(self._seed, "stall", "ending", str(unit)).choice(self._rules.endings)
         if self._may_stop(standing.server, family) and not self._is_away(standing.server):
@@ -167,7 +195,7 @@ class Staller:
             kill = Fault(
                 unit=next(self._units), family=family, on=standing.server, at=at, lasts=tuning.DOWN, delay=delay
             )
-            for each in self._standing_at(standing.server):  # One kill ends them all.
+            for each in others:  # One kill ends them all.
                 each.is_doomed = True
             self._injector.inject(kill)
 

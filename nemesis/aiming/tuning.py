@@ -113,8 +113,11 @@ SHORTEST_STALL, LONGEST_STALL = 20 * MILLISECOND, 400 * MILLISECOND
 """Other requests must come while a thread stands. A longer stall would bring elections, which pauses test."""
 OF_TIMEOUT: Final = 1 / 3
 """A stall takes at most this share of a client's timeout, so that its request still succeeds."""
-WITHOUT_KILLS: Final = 3
-"""In one of so many runs no stall ends in a kill, which would wipe out the harm that a race has done in memory."""
+WITHOUT_KILLS: Final = 2
+"""In one of so many runs no stall ends in a kill, which would wipe out the harm that a race has done in memory.
+
+These runs come to checkpoints, and have a kill only after those.
+"""
 RIDING_SHARE: Final = 1 / 10
 PLAIN_RUNS: Final = 2
 """The share of the time with stalls in a run with drawn faults. So many first runs, and every second one, have none."""
@@ -195,6 +198,14 @@ PHASE: Final = SECOND
 POINTS_OF_PHASE: Final = (1, 1 / 4, 1 / 16)
 LEAST_POINTS: Final = 12
 """In each phase of this length, threads stand only at one of these shares of the points, but at about so many."""
+CYCLE, OPEN_PHASES = 8, 4
+"""Of so many phases, the last so many have only open points. The others find out which points these are."""
+BETWEEN_OPEN: Final = 0.37
+"""The time between two stalls at open points, as a share of one. With 1/3, a thread that goes on would stand again."""
+SYNCS_OF_CHECKPOINT: Final = 16
+"""A server that replaces, shortens or removes a file after so many syncs without that has made a checkpoint."""
+AFTER_END: Final = 10 * MILLISECOND
+"""The kill after a checkpoint comes so long after the end of the stall. The thread has then answered its client."""
 COMPARED_VISITS: Final = 64
 FAR_BEHIND, CREDIT_OF_RARE = 2 / 3, 4
 """A point with less than this share of the tries of the latest visits is rare, as those of a compaction are.

@@ -149,7 +149,8 @@ def _anew(test: Test, seed: int, example: Mapping[str, Any]) -> Test:
     if (stalls := example.get("plan", {}).get("stalls")) and "stall" in kinds_of(test):
         if example["plan"]["faults"]:
             return with_riding_stalls(test)
-        return stalling(test, SiteTable(), ends_with_kills=bool(stalls["endings"]))
+        ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")
+        return stalling(test, SiteTable(), ends_with_kills=ends_with_kills)
     aim = first_aim(test) if aim_of(example) else None
     return test if aim is None else aimed(test, aim, SiteTable(runs=1))
 
