@@ -3,16 +3,17 @@
 As a script it tries 200 seeds of each bug of a system, and of the system without bug, with each of its workloads, and
 prints a table of how many seeds found the bug, the first, and the CPU time of all of them:
 
-    python tests/helpers/campaign.py [--seeds N] [--first SEED] [--correct | --sizes | --runs] [SYSTEM...]
+    python tests/helpers/campaign.py [--seeds N] [--first SEED] [--correct | --sizes | --runs N] [SYSTEM...]
 
-Tests run on all cores. It exits with 1 if a run of a correct system is not valid, or if a bug was not found by any
-seed.
+Tests run on all cores. It exits with 1 if a run of a correct system fails or is unknown, if too many such runs prove
+nothing, or if no seed finds a bug. `--runs` only counts.
 """
 
 import argparse
 import sys
 from collections.abc import Iterable
 from dataclasses import dataclass
+from math import ceil
 
 from seed_search import first, seeds_and_workloads
 from stored_plans import ENTRIES, stored
@@ -29,7 +30,8 @@ from splitbrain.support.cores import cores
 
 EMPTY = 0.03
 """The part of the runs of a correct system that may happen to prove nothing: no fault had an effect, or faults left
-clients hardly served, as in two-phase commit, where one server that is away blocks all."""
+clients hardly served, as in two-phase commit, where one server that is away blocks all. The number of runs is rounded
+up, because a small sample would otherwise allow none."""
 
 
 def attempt(tested: str, workload: str, seed: int, bug: str | None = None, servers: int = 0) -> RunResult:
@@ -79,7 +81,7 @@ class Hunt:
     def clean(self) -> bool:
         """Whether a correct system was left alone: nothing found, all decided, few runs inert or vacuous."""
         empty = sum(grade in ("inert", "vacuous") for _, grade in self.undecided)
-        return not self.found and empty == len(self.undecided) and empty <= EMPTY * self.seeds
+        return not self.found and empty == len(self.undecided) and empty <= ceil(EMPTY * self.seeds)
 
 
 def hunt(pool: Executor, tested: str, workload: str, bug: str | None, seeds: Iterable[int], servers: int = 0) -> Hunt:
@@ -125,15 +127,16 @@ def campaign(pool: Executor, tested: str, seeds: range, *, bugs: bool) -> bool:
     return well
 
 
-def runs_needed(pool: Executor, tested: str) -> bool:
-    """Print how many runs it takes to find each bug, from seed 0 on. Whether all are found within a thousand."""
-    well = True
-    for bug in system(tested).bugs:
-        jobs = (Job(number=test.seed, test=test) for test in seeds_and_workloads(tested, bug, 1000))
+def print_runs_needed(pool: Executor, systems: Iterable[str], most: int) -> None:
+    """Print how many runs it takes to find each bug, from seed 0 on, with at most `most` runs for each."""
+    bugs = [(tested, bug) for tested in systems for bug in system(tested).bugs]
+    total = 0
+    for tested, bug in bugs:
+        jobs = (Job(number=test.seed, test=test) for test in seeds_and_workloads(tested, bug, most))
         rows, found = until(jobs, pool, lambda row: bool(row.found_by))
         out(f"{tested:20}{bug:32}{len(rows) if found else '-':>5}")
-        well &= found
-    return well
+        total += found
+    out(f"{total} of {len(bugs)} bugs found within {most} runs each")
 
 
 def print_row(tested: str, workload: str, bug: str, result: Hunt) -> None:
@@ -161,13 +164,13 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0, help="the first seed [default: 0]")
     parser.add_argument("--correct", action="store_true", help="the correct systems only")
     parser.add_argument("--sizes", action="store_true", help="the correct systems only, with 1 to 7 servers")
-    parser.add_argument("--runs", action="store_true", help="only how many runs it takes to find each bug")
+    parser.add_argument("--runs", type=int, metavar="N", help="only count the bugs that N runs find")
     options = parser.parse_args()
     asked = options.systems or SYSTEMS
     if options.runs:
         with Pool(cores()) as pool:
-            results = [runs_needed(pool, name) for name in asked]
-        return int(not all(results))
+            print_runs_needed(pool, asked, options.runs)
+        return 0
     head = f"{'found':>6}{'first':>7}{'history':>9}{'first':>7}{'invariant':>11}{'first':>7}"
     out(f"{'system':20}{'bug':32}{'workload':14}{head}  {'CPU':>8}")
     seeds = range(options.first, options.first + options.seeds)

@@ -103,12 +103,14 @@ def step_only(name: str, count: int) -> Comparison:
 
 
 def drained(name: str, count: int) -> Comparison:
-    """The whole checker on queues that are drained while others use them."""
+    """The whole checker on queues that are drained while others use them. Enqueues alone prove nothing."""
     in_order = name == "queue"
     for operations in drained_queues.histories(count, in_order=in_order, twice=bool(count % 2)):
         expected = drained_queues.is_possible(operations, in_order=in_order)
-        found = check(History(tuple(operations)), name).validity
-        yield expected, "" if (found is Validity.VALID) == expected else f"judged {found}: {operations}"
+        has_answer = any(each.f != "enqueue" and each.outcome == "ok" for each in operations)
+        passing = "valid" if has_answer else "vacuous"
+        found = check(History(tuple(operations)), name).grade
+        yield expected, "" if found == (passing if expected else "invalid") else f"judged {found}: {operations}"
 
 
 def whole_checker(name: str, count: int, sizes: Counter[int]) -> Comparison:

@@ -1,10 +1,10 @@
 """Rules of the native kernel broken on purpose, one at a time: histories of the differential tests must notice each.
 
-python tests/helpers/mutants.py [NAME]
+python tests/helpers/mutants.py [NAME...]
 
 Each mutant is a copy of the kernel with a few words changed, compiled and held against an oracle that tries every
-order. Prints what became of each, or of those whose name contains NAME; exits with 1 if one went unnoticed. Needs a C++
-compiler; five minutes. (tests/checkers/linearizability/test_kernel_rules.py does the same to the twin in Python.)
+order. Prints what became of each, or of those whose name contains a NAME; exits with 1 if one went unnoticed. It needs
+a C++ compiler. tests/checkers/linearizability/test_kernel_rules.py does the same to the twin in Python.
 """
 
 import os
@@ -88,15 +88,15 @@ memory without the mask (configurations.hpp)
 memory without the state (configurations.hpp)
 - << 32 | static_cast<uint32_t>(state)
 + << 32
-segment: from the initial value only (segment.hpp)
-- if (begin == 0) {
-+ if (true) {
+segment: from the initial value only (search.hpp)
+- segment.begin == 0
++ true
 segment: open ones are left out (segment.hpp)
 - begin && changes(event)) add
 + begin && false) add
 segment: open ones must return (segment.hpp)
 - add(event, 0, never)
-+ add(event, 0, layout.returns[event] < to_ ? place_of(layout.returns[event]) : never)
++ add(event, 0, layout.returns[event] < to ? place_of(layout.returns[event]) : never)
 segment: what returns later is left out (segment.hpp)
 - if (returns || changes(event))
 + if (returns)
@@ -155,13 +155,13 @@ verify: an operation twice (verify.hpp)
 - || seen[operation]) return false
 + ) return false
 verify: at any time (verify.hpp)
-- if (columns.times.ret[operation] < latest_call) return false;
+- if (times.ret[operation] < latest_call) return false;
 +
 verify: whatever the value (verify.hpp)
-- if (value < 0) return false;
-+
+- return value >= 0;
++ return true;
 verify: without completed ones (verify.hpp)
-- if (!seen[i] && !columns.times.pending(i)) return false;
+- if (!seen[i] && !times.pending(i)) return false;
 +
 """
 """Name and file; the words to be replaced, wherever they are; and those that take their place."""
@@ -177,11 +177,14 @@ class Mutant:
     others: str
 
 
-def main(name: str) -> int:
+def main(names: list[str]) -> int:
     """Try the mutants, and give the exit code."""
     compiler = shutil.which(os.environ.get("CXX", "c++"))
     if compiler is None:
         click.echo("there is no C++ compiler")
+        return 1
+    if unknown := [name for name in names if not any(name in mutant.name for mutant in mutants())]:
+        click.echo(f"no mutant has {unknown[0]!r} in its name")
         return 1
     unnoticed = 0
     with TemporaryDirectory() as folder:
@@ -190,7 +193,7 @@ def main(name: str) -> int:
         unnoticed += is_noticed(None, copy, compiler)
         click.echo(f"{'the kernel as it is':45} {'found wrong' if unnoticed else 'right'}")
         for mutant in mutants():
-            if name in mutant.name:
+            if not names or any(name in mutant.name for name in names):
                 noticed = is_noticed(mutant, copy, compiler)
                 unnoticed += not noticed
                 click.echo(f"{mutant.name:45} {'noticed' if noticed else 'not noticed'}")
@@ -242,4 +245,4 @@ def decide(kernel_file: str) -> int:
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--decide"]:
         sys.exit(decide(sys.argv[2]))
-    sys.exit(main(sys.argv[1] if len(sys.argv) > 1 else ""))
+    sys.exit(main(sys.argv[1:]))
