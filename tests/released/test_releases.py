@@ -1,7 +1,7 @@
 """What was written against a released version goes on working, and what one stored opens.
 
 The folder of a release holds a program with what it prints, run directories, and command lines with their exit codes.
-These files were written with that release and never change. Only the `report.html` of each run is left out.
+These files were written with that release and never change. Pages and most logs of the runs are left out.
 """
 
 import os
@@ -25,7 +25,7 @@ NOW_CRASHES = '"$U/tested_ledger.py" --world simulated --faults "$U/plan.json"'
 """This server appends behind the zeros that ext4 can leave in its log, and then cannot read the log. It passes only on
 the former disk, which left none."""
 READS_LATEST = re.compile(" latest|replay --")
-IN_ONE_FOLDER = ["0.6"]
+IN_ONE_FOLDER = ["0.6", "0.7"]
 """The releases whose command lines build on each other."""
 RELEASES = sorted(path.parent for path in Path(__file__).parent.glob("*/commands.txt"))
 
