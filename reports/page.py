@@ -12,6 +12,7 @@ from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.fault import Effect
+from splitbrain.support.lists import listed
 from splitbrain.support.units import SECOND
 
 from .anomalies import about, usual_causes
@@ -28,7 +29,6 @@ from .picture import picture_of
 from .premises import false_premises
 from .record import Grade, Liveness, RunRecord
 from .server_record import LONGEST_EXCERPT, ServerRecord
-from .story.event_sentences import listed
 from .story.roles import terms
 from .story.sketch import sketch, sketch_of_unserved
 from .templating import render_template

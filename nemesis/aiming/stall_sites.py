@@ -6,6 +6,8 @@ from functools import cached_property
 from os.path import commonprefix
 from typing import Final, NamedTuple
 
+from splitbrain.support.lists import listed
+
 STALL: Final = "stall"
 """The kind of these sites, and the family of their fault."""
 NEVER: Final = (1 << 63) - 1
@@ -63,9 +65,3 @@ def meanwhile(standing: StallPoint, passed: Iterable[StallPoint]) -> str:
     in_code = [each for each in nearest if each.symbol and distance(each)[:3] == distance(nearest[0])[:3]]
     names = [f"`{name}`" for name in dict.fromkeys(each.function() for each in in_code or nearest)][:NAMED]
     return f"{'ran' if in_code else 'called'} {listed(names)}" if names else ""
-
-
-def listed(names: Iterable[str]) -> str:
-    """Such as: a, b and c."""
-    *others, last = [*names] or [""]
-    return f"{', '.join(others)} and {last}" if others else last

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from splitbrain.support.lists import listed
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
@@ -23,7 +24,7 @@ from . import tuning
 from .file_sites import DESTROYING
 from .site_kinds import Point, kind_of
 from .stall_draws import StallDraws
-from .stall_sites import NEVER, STALL, Answer, StallPoint, listed, meanwhile
+from .stall_sites import NEVER, STALL, Answer, StallPoint, meanwhile
 
 if TYPE_CHECKING:
     from ..injector import LeverInjector

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.lists import listed
 
 from ..implied_values import shown
 from ..words import answer, clipped, show
@@ -26,7 +27,6 @@ from .event_sentences import (
     ends,
     invoked_operation,
     kind,
-    listed,
     payload,
     value,
     waits,
@@ -161,7 +161,9 @@ class Account:
         first, last = self._trace.request(operation), route[-1]
         request = told_at(begun, waits(begun.node, operation))
         through = f" through {first.node}" if first is not None and first.node != last.node else ""
-        end = told_at(last, f"{ends(begun.node, operation)}{through}: {self._trace.server(last)} {deed}")
+        # Steps between the halves may tell what became of the messages.
+        by_then = f"has sent {deed.removeprefix('sends ')}" if deed.startswith("sends ") else deed
+        end = told_at(last, f"{ends(begun.node, operation)}{through}: {self._trace.server(last)} {by_then}")
         whole = told_at(at, f"{self._asked_at(operation, begun, route)} {deed}")
         return replace(whole, operation=operation.index, halves=(request, end))
 

@@ -1,7 +1,7 @@
 """Phrases for the actions of clients and servers: `c2 writes x = 8`, `s1 (leader) gets Copy from s2`."""
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.lists import listed
 from splitbrain.support.units import MILLISECOND
 
 from ..implied_values import READS, WRITERS, refused
@@ -214,12 +215,6 @@ def noun(message: object) -> str:
 def capitalized(text: str) -> str:
     """The text as the start of a sentence, if it begins with an article."""
     return text[0].upper() + text[1:] if text.startswith(("a ", "the ")) else text
-
-
-def listed(names: Collection[str]) -> str:
-    """`s1, s2 and s3`."""
-    *most, last = names
-    return f"{', '.join(most)} and {last}" if most else last
 
 
 def begins(step: Step, trace: "Trace | None" = None, *, full: bool = False, limit: int = 2 * SHOWN) -> str:

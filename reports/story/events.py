@@ -7,9 +7,10 @@ from math import isfinite
 from typing import Final
 
 from splitbrain.histories.event import Invocation
+from splitbrain.support.lists import listed
 
 from ..words import clipped, counted, duration
-from .event_sentences import asks, begins, capitalized, invoked_operation, kind, listed, noun, oddity, payload
+from .event_sentences import asks, begins, capitalized, invoked_operation, kind, noun, oddity, payload
 from .services import content, file_phrases, is_control, is_packet, unsynced
 from .state_changes import briefly, changes_of, describe, fields_of, in_words, lost_in_restart, place
 from .steps import ABSENT, Call, Change, Step

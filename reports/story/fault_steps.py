@@ -12,13 +12,13 @@ from splitbrain.histories.history import History
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.family import KILLS, STOPS
 from splitbrain.nemesis.fault import NO_TARGET, Effect, Place
+from splitbrain.support.lists import listed
 from splitbrain.support.units import SECOND
 
 from ..faults import DAMAGE, LOST_CHANGES, Span, active, fault_sentence, spans
 from ..server_record import ServerRecord
 from ..words import plain
 from .causes import of_fault
-from .event_sentences import listed
 from .roles import leading_role, next_role
 from .story import Mark, Sentence
 

@@ -9,9 +9,10 @@ import msgspec
 from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.lists import listed
 
 from ..words import answer, clipped, duration, request
-from .event_sentences import LATE, MOVES, SHOWN, asks, capitalized, fields, kind, listed, noun, payload, written
+from .event_sentences import LATE, MOVES, SHOWN, asks, capitalized, fields, kind, noun, payload, written
 from .services import is_control, is_packet
 from .state_changes import describe, fields_of
 from .steps import Step

@@ -7,8 +7,9 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from splitbrain.histories.operation import Value
+from splitbrain.support.lists import listed
 
-from .event_sentences import kind, listed, with_fields
+from .event_sentences import kind, with_fields
 from .steps import Step
 from .trace import Trace
 

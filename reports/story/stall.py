@@ -5,9 +5,11 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import islice, takewhile
 from typing import Final
 
+from splitbrain.support.lists import listed
+
 from ..times import TimeFormat
 from ..words import clipped, counted, plain
-from .event_sentences import listed, noun
+from .event_sentences import noun
 from .services import is_control, place_of
 from .state_changes import describe
 from .steps import LastState, Step

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.lists import listed
 
-from ..story.event_sentences import LATE, listed, written
+from ..story.event_sentences import LATE, written
 from ..story.story import Mark, Sentence
 from ..story.transfer import Transfer
 from ..words import clipped, duration, plain, show

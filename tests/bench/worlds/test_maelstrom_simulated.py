@@ -253,7 +253,7 @@ def test_the_story_follows_a_client_that_asks_again_in_the_nanosecond_of_its_ans
     first, second, _ = result.history.operations
     assert first.completed == second.invoked
     assert result.record.story is not None
-    assert any(each.text.startswith("c0's add 7 ends: n0 sends") for each in result.record.story.sentences)
+    assert any(each.text.startswith("c0's add 7 ends: n0 has sent") for each in result.record.story.sentences)
 
 
 def test_a_machine_without_the_tracer_is_told_why(
