@@ -115,7 +115,7 @@ class Scheduler:
         return self._table
 
     def _with_stalls(self, test: Test, kind: RunKind, earlier: int) -> Test:
-        """Every second run with stalls has many kills. Stalls ride along in some drawn runs, once threads have stood."""
+        """Half the runs with stalls have many kills. Stalls ride along in some drawn runs, once threads have stood."""
         ledger = self._ledger
         if kind == "stall":
             return stalling(

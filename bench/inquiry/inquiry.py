@@ -19,7 +19,6 @@ from splitbrain.reports.story.account import Account
 from splitbrain.reports.story.causes import FAULTS
 from splitbrain.reports.story.details import detailed
 from splitbrain.reports.story.ending import Repeats, ended
-from splitbrain.reports.story.event_sentences import listed
 from splitbrain.reports.story.events import Narrator
 from splitbrain.reports.story.fault_steps import hits_of
 from splitbrain.reports.story.interleaved import in_vain
@@ -35,6 +34,7 @@ from splitbrain.reports.story.walk import back_from
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.violation import HANDOUT
 from splitbrain.reports.words import plain, show
+from splitbrain.support.lists import listed
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..driving.preparation import Prepared

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from traced import needs_tracer, require
 
 from splitbrain import Fault, Outline, Plan, Stalls, Test, Trigger, UsageError, run
+from splitbrain.bench.aiming.stall_blame import blame_stalls
 from splitbrain.nemesis.aiming.stall_draws import StallDraws
 from splitbrain.nemesis.aiming.stall_sites import StallPoint
 from splitbrain.nemesis.aiming.staller import Staller
@@ -76,6 +77,19 @@ def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
 
 
 @pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize("store", ["-O0"], indirect=True)
+def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
+    needed = {f"stall: in {name}, after pthread_mutex_unlock" for name in ("enter_reader", "enter_writer")}
+    stalls = replace(RULES, only=(*sorted(needed), "stall: in serve, after send"))
+    test = Test(STORE, options={"code": "twofold"}, seed=1, plan=Plan((), Outline(8 * SECOND), stalls=stalls))
+    told = []
+    blame_stalls(run(test), run, told.append)
+    assert {*told[-1].plan.blamed} == needed
+    assert told[-1].record.place.count("a thread of n1 stood") == 2
+
+
+@pytest.mark.slow
 def test_drawn_stalls_give_the_same_run_as_faults_of_a_plan(store):
     drawn = run(STORE, faults="stall", options={"code": "mended"}, operations=150, seed=1)
     assert drawn.grade == "valid"
@@ -118,6 +132,40 @@ def test_the_steps_of_a_thread_that_goes_on_are_not_told_as_those_of_another():
         staller.visit("n1", passed, time)
     staller.ended(0)
     assert effect.place.words == "; meanwhile another thread ran `get`"
+
+
+@pytest.mark.parametrize(("syncs", "kills"), [(3, 0), (40, 1)])
+def test_a_kill_follows_the_end_of_a_stall_during_which_a_checkpoint_was_made(syncs, kills):
+    injector, levers, timers = Mock(effects={0: Mock(place=None)}, points=Mock(due={})), Mock(), []
+    injector.at_point = lambda server, _: injector.points.due.setdefault(
+        server, [Mock(fault=injector.arm.call_args[0][0])]
+    )
+    levers.servers.seen = {"n1": Mock(up=True, blocked=False, tries=0)}
+    levers.time = Mock(now=0, call=lambda _, function, *given: timers.append(lambda: function(*given)))
+    rules = replace(RULES, only=(point("put").site,), endings=("kill",), after_checkpoints=True)
+    staller = Staller(Plan((), Outline(SECOND), stalls=rules), None, {"n1": "server"}, seed=1)
+    staller.join(injector, levers)
+    stands = staller.visit("n1", point("put"), 0).stands
+    staller.began(injector.points.due.pop("n1")[0].fault)
+    for operation in ["sync log"] * syncs + ["remove log"]:
+        staller.see("n1", Mock(operation=operation))
+    timers.pop()()
+    staller.ended(0)
+    for timer in timers:
+        timer()
+    assert [call.args[0].at.wait > stands for call in injector.inject.call_args_list] == [True] * kills
+
+
+def test_in_open_phases_threads_stand_all_the_time_but_only_where_others_could_write():
+    draws = StallDraws(replace(RULES, after_checkpoints=True), seed=1)
+    draws.learn_open(point("open").site)
+    times = range(4 * SECOND, 8 * SECOND, 10 * MILLISECOND)
+    stood = {
+        name: sum(draws.draw("n1", point(name), time, may_stand=True).stands for time in times)
+        for name in ("open", "locked")
+    }
+    assert stood["locked"] == 0
+    assert stood["open"] > 4 * SECOND
 
 
 def test_a_point_that_earlier_runs_have_tried_gives_way_to_a_new_one():

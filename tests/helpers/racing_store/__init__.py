@@ -39,6 +39,6 @@ system = external(
     servers=1,
     world="simulated",
     tolerance=Tolerance(pause=1),
-    options={"code": ("racy", "crashing", "mended")},
+    options={"code": ("racy", "crashing", "mended", "twofold")},
     defaults={"keys": 1},
 )

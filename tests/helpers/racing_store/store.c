@@ -12,7 +12,7 @@ static const char *code;
 static long swap(long old, long new) {
     pthread_mutex_lock(&lock);
     long seen = value;
-    if (code[0] != 'm') {
+    if (code[0] == 'r' || code[0] == 'c') {
         pthread_mutex_unlock(&lock);
         pthread_mutex_lock(&lock);
     }
@@ -22,10 +22,29 @@ static long swap(long old, long new) {
     return seen;
 }
 
+/* The code `twofold` crashes if a request comes while both a reader and a writer are between their two steps. */
+static int readers, writers;
+
+static void enter_reader(void) {
+    pthread_mutex_lock(&lock);
+    readers++;
+    pthread_mutex_unlock(&lock);
+    readers--;
+}
+
+static void enter_writer(void) {
+    pthread_mutex_lock(&lock);
+    writers++;
+    pthread_mutex_unlock(&lock);
+    writers--;
+}
+
 static void *serve(void *link) {
     FILE *input = fdopen((long)link, "r");
     for (long old, new; fscanf(input, "%ld %ld", &old, &new) == 2;) {
         char reply[32];
+        if (readers && writers) abort();
+        if (code[0] == 't') (new ? enter_writer : enter_reader)();
         send((long)link, reply, sprintf(reply, "%ld\n", swap(old, new)), MSG_NOSIGNAL);
     }
     fclose(input);
