@@ -105,7 +105,9 @@ def with_accidents(monkeypatch, accident, server):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("accident", ACCIDENTS, ids=lambda each: type(each).__name__)
-@pytest.mark.parametrize("name", ["run", "search", pytest.param("campaign", marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "name", ["run", *(pytest.param(each, marks=pytest.mark.long) for each in ("search", "campaign"))]
+)
 def test_an_accident_in_any_later_phase_leaves_the_verdict(name, accident, monkeypatch, capsys):
     needed, phases = "kill" if name == "run" else SITES[1], set()
     for position, hit in with_accidents(monkeypatch, accident, lambda had: "lost write" if needed in had else "valid"):

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from shutil import copytree
 
 import pytest
 from traced import needs_tracer
@@ -78,10 +79,13 @@ def test_command_lines_in_one_folder_end_as_they_ended(name: str, tmp_path: Path
 
 
 def require_code(release: Path, command: str, code: int, tmp_path: Path) -> None:
+    copy = tmp_path / ".release"  # `shrink` stores its progress in the run.
+    if not copy.exists():
+        copytree(release, copy)
     done = subprocess.run(
         ["sh", "-c", command],
         cwd=tmp_path,
-        env=environment(release, tmp_path),
+        env=environment(copy, tmp_path),
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,

@@ -68,6 +68,7 @@ def test_a_member_of_etcd_is_removed_and_joins_again_without_its_data(tmp_path: 
     assert "removed member" in (tmp_path / "run" / "nodes" / f"{name}.log").read_text()
 
 
+@pytest.mark.long
 def test_versions_tell_which_server_survives_a_power_failure(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
