@@ -10,6 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 import racing_store
+from compose_files import layer, programs, save, simulated
 from msgspec.structs import replace
 from traced import needs_tracer, require
 
@@ -87,6 +88,24 @@ def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
     blame_stalls(run(test), run, told.append)
     assert {*told[-1].plan.blamed} == needed
     assert told[-1].record.place.count("a thread of n1 stood") == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("store", ["-O0"], indirect=True)
+def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    (project := tmp_path / "project").mkdir()
+    monkeypatch.chdir(project)
+    save(project / "store.tar", "store:1", {"Cmd": ["/bin/store", "0.0.0.0", "crashing"]}, layer(programs(["store"])))
+    (tmp_path / "store").unlink()
+    files = {
+        "compose.yaml": "services: {store: {image: 'store:1', expose: [7000]}}\nx-splitbrain: {images: [store.tar]}",
+        "tests/parallel_driver_write": "bash -c 'exec 3<>/dev/tcp/store/7000; echo -1 $$ >&3; read <&3'",
+    }
+    stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_unlock",))
+    record = simulated(project, files, rate=20, plan=Plan((), Outline(2 * SECOND), stalls=stalls)).record
+    assert record.grade == "crashed"
+    assert any("in `swap` (store.c:16)" in each for each in record.warnings)
 
 
 @pytest.mark.slow
