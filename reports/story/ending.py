@@ -84,7 +84,7 @@ def _with_halves(steps: Sequence[Sentence], ends: Sequence[int]) -> list[Sentenc
     kept: list[Sentence] = []
     moved: list[Sentence] = []
     for step in steps:
-        if not (step.halves and any(step.halves[0].order < moment < step.halves[1].order for moment in moments)):
+        if not _is_interrupted(step, steps, moments):
             kept.append(replace(step, halves=()))
             continue
         for half, marks in zip(step.halves, (step.marks[:1], step.marks[1:]), strict=True):
@@ -96,6 +96,16 @@ def _with_halves(steps: Sequence[Sentence], ends: Sequence[int]) -> list[Sentenc
     for part in moved:
         kept.insert(next((place for place, each in enumerate(kept) if _follows(each, part)), len(kept)), part)
     return kept
+
+
+def _is_interrupted(step: Sentence, steps: Sequence[Sentence], moments: Sequence[tuple[int, int]]) -> bool:
+    """Whether something is told between a request and its answer, or a later step brings about the answer."""
+    if not step.halves:
+        return False
+    request, answer = step.halves
+    causes = (each for each in steps if each.position is not None and not each.halves and each.order == answer.order)
+    is_ahead = any(step.order < each.order for each in causes)
+    return is_ahead or any(request.order < moment < answer.order for moment in moments)
 
 
 def _follows(step: Sentence, half: Sentence) -> bool:

@@ -20,7 +20,7 @@ def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None
 @pytest.mark.parametrize(
     ("variant", "said"),
     [
-        ("reads_locally", "sends it to s2 and acknowledges it after it has reached s2"),
+        ("reads_locally", "has sent it to s2 and acknowledges it after it has reached s2"),
         pytest.param("answers_early", "s2 had written k15 = 49 to `log` (register_service.py:", marks=pytest.mark.slow),
         pytest.param("writes_again", "once more: c4 has sent it again", marks=pytest.mark.slow),
     ],
