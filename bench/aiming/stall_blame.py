@@ -5,7 +5,7 @@ a suspect alone     Threads stand only at one point, and at most of its visits. 
 the first n stalls  The first suspects are the stalls around the failure. The smallest n that fails names the next.
 several suspects    A race may need two threads to stand. If the likeliest points fail together, they are thinned out.
 other points        A thread that stands with a lock lines up others, and these then race elsewhere. So if no operation
-                    has overtaken the stall, further runs look for a point at which one does.
+                    has overtaken the stall, or no suspect fails, further runs look for a stall that is overtaken.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -47,15 +47,16 @@ def blame_stalls(result: RunResult, run: Run, tell: Callable[[RunResult], None])
     if not is_placed:
         blame.drop_later_stalls()
         suspects = list(_last_stalls(blame.result))
-        if not (blame.fails_at_one(suspects, tuning.LAST_SUSPECTS) or blame.fails_at_several(suspects)):
+        is_placed = blame.fails_at_one(suspects, tuning.LAST_SUSPECTS) or blame.fails_at_several(suspects)
+    if is_placed:
+        blame.drop_needless_kills()
+        blame.drop_later_stalls()
+        if _is_in_window(blame.result):
+            tell(_blaming(blame.result))
             return
-    blame.drop_needless_kills()
-    blame.drop_later_stalls()
-    if _is_in_window(blame.result):
-        tell(_blaming(blame.result))
-        return
-    tell(_blaming(blame.result, NOT_OVERTAKEN))
-    if racing := _behind_lock(result, blame.result, run):
+        tell(_blaming(blame.result, NOT_OVERTAKEN))
+    racing = _behind_lock(result, _sites(_stalls(blame.result)) if is_placed else [], run)
+    if racing is not None:
         tell(_blaming(racing))
 
 
@@ -118,14 +119,14 @@ class _Blame:
         return self.fails(with_stalls(self.result.test, **rules))
 
 
-def _behind_lock(first: RunResult, placed: RunResult, run: Run) -> RunResult | None:
+def _behind_lock(first: RunResult, holders: Sequence[str], run: Run) -> RunResult | None:
     """A run that fails with stalls at one point in the window of the race."""
     assert first.plan.stalls is not None
-    spared = {*first.plan.stalls.spared, *_sites(_stalls(placed))}
+    spared = {*first.plan.stalls.spared, *holders}
     tried = first
     for more in range(1, tuning.BEHIND_LOCKS + 1):
         left_out = tuple(sorted(spared | _blocking_sites(tried)))
-        tried = run(with_stalls(replace(first.test, seed=first.test.seed + more), spared=left_out))
+        tried = run(with_stalls(replace(first.test, seed=first.test.seed + more), spared=left_out, only=()))
         if not _is_same_race(first, tried):
             continue
         blame = _Blame(tried, run, tell=lambda _: None)

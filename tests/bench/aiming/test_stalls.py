@@ -109,6 +109,15 @@ def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("store", ["-O0"], indirect=True)
+def test_the_blame_goes_from_the_holder_of_the_lock_to_the_window(store):
+    stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_lock",))
+    told = []
+    blame_stalls(run(Test(STORE, seed=1, plan=Plan((), Outline(10 * SECOND), stalls=stalls))), run, told.append)
+    assert re.search(r"store.c:16\), after|store.c:17\), before", told[-1].record.place)
+
+
+@pytest.mark.slow
 def test_drawn_stalls_give_the_same_run_as_faults_of_a_plan(store):
     drawn = run(STORE, faults="stall", options={"code": "mended"}, operations=150, seed=1)
     assert drawn.grade == "valid"
