@@ -26,6 +26,7 @@ from .verbosity import verbosity
 
 LISTED: Final = {True: 8, False: 3}
 """How many seeds that failed (True), and how many others that did not pass, are listed without `-v`."""
+REPEATS: Final = "Repeats now look for the place, and may fail on another key. Ctrl-C keeps the failure."
 
 
 class Series:
@@ -77,8 +78,10 @@ class Series:
             link_latest(self.runs, Path(row.directory))
         if self._foretold is None or (is_certain(row) and not is_certain(self._foretold)):
             self._foretold = row
-            self.printed += rows(Line(early_sentence(row)))
-            announce(early_sentence(row))
+            is_repeated = is_certain(row) and row.test.plan is not None and row.effort is not None
+            for text in (early_sentence(row), *[REPEATS] * is_repeated):
+                self.printed += rows(Line(text))
+                announce(text)
 
     def close(self) -> None:
         """Show those that were over before one that never was, and how many there were of each grade."""

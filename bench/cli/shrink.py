@@ -104,7 +104,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
         result = _stored(shrinking, where)
     else:
         again = shrinking.recording(where, minimal=shrunk.minimal)
-        label = "repeating the smallest run, for its logs and its story (Ctrl-C keeps it)"
+        label = "the repeat of the smallest run (Ctrl-C keeps that run)"
         result = run_and_show(shrinking.smallest.test, where, label, budget=budget, recording=again, spare=2)
         if result.interrupted or not fails_alike(shrinking.smallest, result):
             others.see(result)

@@ -5,6 +5,8 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 from msgspec.structs import replace
 
+from splitbrain.nemesis.aiming.site_kinds import kind_of
+from splitbrain.nemesis.aiming.stall_sites import STALL
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.assertions import Assertion
 from splitbrain.reports.cause import name_of
@@ -111,8 +113,13 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def place(self) -> str:
-        """The sites that alone repeat the failure; "" if none are known."""
-        return "" if self.sites is None or self.sites.needs_earlier_faults else ", then ".join(self.sites.blamed)
+        """The sites that alone repeat the failure; "" if none are known.
+
+        Stall points do not count, because the window of one race has many, and each would make a cause of its own.
+        """
+        if self.sites is None or self.sites.needs_earlier_faults:
+            return ""
+        return ", then ".join(site for site in self.sites.blamed if kind_of(site) != STALL)
 
     @property
     def passed(self) -> bool:
