@@ -10,6 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
+from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import UNWEIGHED
 from splitbrain.reports.summary import TONES, Line
 
@@ -78,7 +79,7 @@ class Series:
             link_latest(self.runs, Path(row.directory))
         if self._foretold is None or (is_certain(row) and not is_certain(self._foretold)):
             self._foretold = row
-            is_repeated = is_certain(row) and row.test.plan is not None and row.effort is not None
+            is_repeated = is_certain(row) and isinstance(row.effort, Effort) and row.effort.kind != "drawn"
             for text in (early_sentence(row), *[REPEATS] * is_repeated):
                 self.printed += rows(Line(text))
                 announce(text)

@@ -128,7 +128,8 @@ def test_stalls_learn_their_points_end_in_kills_and_ride_along(tmp_path):
 
     jobs = search(tmp_path, Workers(sites=sites))
     rules = [test.plan.stalls for test in of_kind(jobs, "stall")]
-    assert [bool(each.endings) for each in rules[:5]] == [False, True, True, False, True]
+    assert all(each.endings for each in rules)
+    assert [each.after_checkpoints for each in rules[:5]] == [True, False, True, False, True]
     assert [bool(test.plan and test.plan.faults) for test in of_kind(jobs, "drawn")[:4]] == [False, False, True, False]
     later = search(tmp_path, seeds=4)
     assert later[3].test.plan.stalls.tried == (("stall: in f", len(rules)),)
