@@ -79,7 +79,7 @@ def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path
     assert_true(result)
     assert result.record.story is not None
     text = "\n".join(result.record.story.lines())
-    assert "c0 replaces y = 17 with 19 at s1 (leader)" in text
+    assert "c0's compare-and-set 17 → 19 on y ends: s1 (leader) acknowledges it" in text
     assert "answers 19: it has received y = 21, but has not applied it" in text
 
 
