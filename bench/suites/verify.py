@@ -87,7 +87,7 @@ def verify(
     with Aftermath("its explanation") as aftermath:
         if result.interrupted:
             raise KeyboardInterrupt
-        lines = list(_message(result, runs))
+        lines = list(_message(result, runs, is_kept_test=bool(kept_for)))
     kind = InterruptedFailureError if aftermath.interrupted else AssertionError
     raise kind("\n".join(lines or (*_shown(result), "", *aftermath.notes, *_again(result))))
 
@@ -182,7 +182,7 @@ def _discarded(result: RunResult) -> RunResult:
     return replace(result, directory=None)
 
 
-def _message(result: RunResult, runs: Path) -> Iterator[str]:
+def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[str]:
     """The evidence, in the smallest case at hand, and how to go on from there."""
     if _hypothesis() and not sys.modules["hypothesis"].control.current_build_context().is_final:
         yield from _shown(_discarded(result))
@@ -205,7 +205,7 @@ def _message(result: RunResult, runs: Path) -> Iterator[str]:
         return
     assert kept.directory is not None
     yield from ("See it again, with a report:", f"  {replay_command(kept.directory)}")
-    if not result.test.requests:
+    if not (is_kept_test or result.test.requests):
         shrinking = replay_command(kept.directory, "shrink")
         yield from ("Keep it as a test:", f"  {shrinking} --emit-test test_{subject(kept)}.py")
     if kept.test != result.test:

@@ -42,6 +42,7 @@ class Hit(Span):
     `leaders` are the stopped servers that led, with their roles, and `still_leading` those that reported the same role
     afterwards. `place` is where in its work a server was stopped, if repeats have shown that this matters. `losses`
     replaces the files of `detail`. `holds_value` says that the fault has held up the value of the missed write.
+    `stall_point` is where a thread stood, whether or not that matters.
     """
 
     leaders: tuple[tuple[str, str], ...] = ()
@@ -50,6 +51,7 @@ class Hit(Span):
     losses: str | None = None
     holds_value: bool = False
     stall: int = 0
+    stall_point: str = ""
 
     @property
     def harms_files(self) -> bool:
@@ -75,13 +77,15 @@ class Scene:
 def hits_of(history: History, servers: ServerRecord | None = None, effects: Sequence[Effect] = ()) -> list[Hit]:
     """The faults of a run that had targets. Only their effects know which files they have damaged."""
     details: dict[int | None, str] = {each.unit: each.detail for each in effects if _harms_files(each.detail)}
+    points = _stall_points(effects)
     hits = []
     for span in (each for each in spans(history.nemesis) if not each.detail.startswith(NO_TARGET)):
         stopped = span.targets if span.family in STOPS else ()
         leaders = tuple((name, role) for name in stopped if (role := leading_role(servers, name, span.start)))
         detail = details.get(span.unit, span.detail)
         unaware = tuple((name, role) for name, role in leaders if next_role(servers, name, span.stop) == role)
-        hits.append(Hit(span.unit, span.family, span.start, span.stop, span.targets, detail, leaders, unaware))
+        hit = Hit(span.unit, span.family, span.start, span.stop, span.targets, detail, leaders, unaware)
+        hits.append(replace_data(hit, stall_point=points.get(span.unit, "")))
     return hits
 
 
@@ -112,7 +116,8 @@ def suspects(faults: Sequence[Hit], scene: Scene) -> list[Hit]:
 def start_of(fault: Hit) -> Sentence:
     """Such as: n1 (leader) loses power before it synced `log`, and the disk loses unsynced changes of n1/log."""
     targets = fault.detail or " ".join(fault.targets)
-    text = fault_sentence(fault.family, targets, roles=dict(fault.leaders), place=fault.place, losses=fault.losses)
+    place = fault.place or fault.stall_point
+    text = fault_sentence(fault.family, targets, roles=dict(fault.leaders), place=place, losses=fault.losses)
     start = of_fault(fault.start, fault.family, targets, () if fault.unit is None else (fault.unit,))
     return replace(start, text=text, aside=not (fault.place or fault.harms_files))
 
@@ -151,6 +156,11 @@ def deposing(faults: Sequence[Hit], servers: ServerRecord, failover: Sentence) -
     former = max(led, key=lambda each: each.start)
     recent = active(faults, min(former.end, failover.time) - ELECTION, failover.time)
     return _by_weight([each for each in recent if former.server in each.targets and each.family in BLOCKING])[:1]
+
+
+def _stall_points(effects: Sequence[Effect]) -> dict[int | None, str]:
+    stalls = (each for each in effects if each.family == "stall")
+    return {each.unit: place_in_words(each.place, is_alone=True) for each in stalls if each.place}
 
 
 def _injected(fault: Hit) -> int:

@@ -50,8 +50,9 @@ def point(name):
 @pytest.mark.parametrize("store", ["-O0"], indirect=True)  # Inlining would change the name of the stall point.
 def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_unlock",))
-    result = run(Test(STORE, plan=Plan((), Outline(3 * SECOND), stalls=stalls)))
+    result = run(Test(STORE, plan=Plan((), Outline(3 * SECOND), stalls=stalls)), "kept", trials=False)
     assert result.grade == "invalid"
+    assert "A thread of n1 stands in `swap` (store.c:16)" in " ".join(result.record.story.lines())
     window = r"in `swap` \(store.c:16\), after `pthread_mutex_unlock`; meanwhile .* ran .*`swap`"
     assert any(re.match(window, each.place.words) for each in result.record.effects)
 
@@ -74,7 +75,9 @@ def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
     module("splitbrain", "shrink", "kept", "--emit-test", "test_race.py")
     text = Path("test_race.py").read_text()
     assert text.count('family="stall"') == 1
-    assert "2 failed" in module("pytest", "test_race.py")
+    printed = module("pytest", "test_race.py")
+    assert "2 failed" in printed
+    assert "Keep it as a test" not in printed
 
 
 @pytest.mark.slow
