@@ -13,7 +13,7 @@ from msgspec.structs import asdict, replace
 
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.summary import Line
-from splitbrain.reports.words import printable
+from splitbrain.reports.words import counted, printable
 from splitbrain.support.interrupts import PRESSES
 
 from ..directories.directory import place
@@ -301,7 +301,9 @@ class Sitting:
 
     def _progress(self) -> str:
         seconds = time.monotonic() - self._begun
-        return words.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, self._left())
+        text = words.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, self._left())
+        failed = sum(bool(row.found_by) for row in self._early.unfinished())
+        return f"{text}; repeating {counted(failed, 'failed run')}" if failed else text
 
     @property
     def keeping_seconds(self) -> float:

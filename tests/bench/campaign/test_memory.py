@@ -1,6 +1,7 @@
 """A cause stays open until enough runs have looked for it. Most runs here are scripted, so no system runs."""
 
 import json
+import shlex
 import shutil
 import socket
 from collections.abc import Callable
@@ -59,7 +60,7 @@ class Scripted:
 
     def wait(self, seconds: float) -> list[Row]:
         job, self.busy = self._begun[-1], False
-        letter, *sites = self._script(job.test).split()
+        letter, *sites = shlex.split(self._script(job.test))
         if letter == "^":
             raise KeyboardInterrupt
         cause = CAUSES.get(letter, "" if letter == "." else GRADES.get(letter))
@@ -120,6 +121,11 @@ def test_the_example_is_repeated_first_and_a_cause_may_come_back(night: Nights) 
     assert night(".", 100) == GONE
     assert night(".", 1) == (0, {})
     assert night(only(1), 1) == (1, {"back": 1})
+
+
+@pytest.mark.parametrize(("kind", "causes"), [("stall", 1), ("write", 2)])
+def test_crash_points_tell_causes_apart_and_stall_points_do_not(night: Nights, kind: str, causes: int) -> None:
+    assert night(lambda test: f"x '{kind}: {test.seed % 2}'", 4) == (1, {"new": causes})
 
 
 def test_the_passes_of_nights_add_up(night: Nights) -> None:
