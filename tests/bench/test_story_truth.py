@@ -147,6 +147,6 @@ def test_repeats_are_found_only_where_requests_are_not_deduplicated(name: str, w
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("seed", "operations"), [(0, 40), (1, 8)])
+@pytest.mark.parametrize(("seed", "operations"), [pytest.param(0, 40, marks=pytest.mark.long), (1, 8)])
 def test_locks_and_the_writes_of_others_are_no_repeats_of_a_swap(seed: int, operations: int) -> None:
     assert repeated(Test(system="transactions", seed=seed, operations=operations)) == []
