@@ -44,8 +44,10 @@ def ended(draft: Story, faults: Sequence[Hit], repeats: Repeats | None = None) -
     told = [fault for fault in faults if any(_tells(each, fault) for each in steps)]
     ends = [(fault, end) for fault in told for end in _missing_ends(fault, faults, steps) if end.time <= last]
     steps = _with_halves(steps, [end.time for _, end in ends])
+    # The starts are looked up first, because the end of one fault may have the time of another one's start.
+    starts = {fault: next(each for each in steps if _tells(each, fault)) for fault, _ in ends}
     for fault, end in ends:
-        steps = _with_end(steps, fault, end)
+        steps = _with_end(steps, starts[fault], end)
     needs = tuple(dict.fromkeys((*(each.unit for each in repeats.needed), *draft.needs)))
     story = replace(draft, sentences=tuple(with_again(steps)), needs=needs)
     is_minimal = repeats.minimal is not None
@@ -113,11 +115,10 @@ def _follows(step: Sentence, half: Sentence) -> bool:
     return step.time >= half.time if step.position is None else step.order > half.order
 
 
-def _with_end(steps: Sequence[Sentence], fault: Hit, end: Sentence) -> list[Sentence]:
+def _with_end(steps: Sequence[Sentence], start: Sentence, end: Sentence) -> list[Sentence]:
     """An end comes before the other steps of its time, but after its start. It is never the last step."""
-    start = next(place for place, each in enumerate(steps) if _tells(each, fault))
-    place = max(start + 1, sum(each.time < end.time for each in steps))
-    end = replace(end, aside=steps[start].aside)  # A crowded picture must not keep the start alone.
+    place = max(steps.index(start) + 1, sum(each.time < end.time for each in steps))
+    end = replace(end, aside=start.aside)  # A crowded picture must not keep the start alone.
     is_told = any((each.time, each.text) == (end.time, end.text) for each in steps)
     return [*steps] if is_told or place == len(steps) else [*steps[:place], end, *steps[place:]]
 

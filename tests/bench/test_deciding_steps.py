@@ -147,6 +147,13 @@ def test_a_paused_server_runs_while_its_disk_stalls() -> None:
     assert run.told()[:3] == ["n1 is paused", "n1 continues", "c0 writes x = 246 at n1, which acknowledges it"]
 
 
+def test_a_power_failure_at_the_heal_comes_before_its_restart() -> None:
+    run = missed("n1", "n2")
+    run.fault("pause", "n2", 500, 2000)
+    run.fault("power", "n1", 1000, 2000, stall=3000)
+    assert run.told(minimal=True)[-5:-2] == ["n2 continues", "n1 loses power", "n1 starts again"]
+
+
 def test_a_walk_tells_the_scenes_before_its_evidence() -> None:
     run = missed("n1", "n2", "n3")
     run.fault("kill", "n2", 1, 2)
