@@ -1,6 +1,7 @@
 """The adapter of traced_programs/embedded_store.py."""
 
 import sys
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -13,6 +14,7 @@ MODULES = {
     "lmdb": "lmdb",
     "lmdb-writemap": "lmdb",
     "leveldb": "plyvel",
+    "leveldb-paranoid": "plyvel",
     "rocksdb": "rocksdict",
 }
 """The module that each library needs."""
@@ -45,12 +47,14 @@ class EmbeddedStore(Database):
         return Client(site)
 
 
-system = external(
+with_tolerance = partial(
+    external,
     "embedded",
     "a set in a library",
     EmbeddedStore(),
     servers=1,
     workloads=("set",),
     options={"library": tuple(MODULES), "mode": ("synced", "unsynced")},
-    tolerance=Tolerance(kill=1, power=1),
 )
+system = with_tolerance(tolerance=Tolerance(kill=1, power=1))
+without_zeros = with_tolerance(tolerance=Tolerance(kill=1, power=1, zeros=False))

@@ -30,7 +30,9 @@ def with_power_failures(library: str, mode: str, moments: list[Trigger]) -> RunR
     ]
     given = {"rate": 40, "clients": 2, "timeout": "100ms", "time": (len(moments) + 5) * APART, "trials": False}
     options = {"library": library, "mode": mode}
-    return run("embedded_stores:system", world="simulated", seed=1, schedule=schedule, options=options, **given)
+    # With `paranoid_checks`, LevelDB refuses a record that ends in zeros. It does so on real ext4 too.
+    system = "without_zeros" if library == "leveldb-paranoid" else "system"
+    return run(f"embedded_stores:{system}", world="simulated", seed=1, schedule=schedule, options=options, **given)
 
 
 def test_a_library_that_syncs_survives(library: str) -> None:

@@ -62,6 +62,12 @@ LOSSES = {
     "a rename before a sync of the wrong directory": ("xfs", f"{REPLACE}; sync('d')", "data", b"old"),
     "a name before a sync of a new file": ("btrfs", f"rename('d/log', 'd/new'); {COMMITS}", "d/new", None),
     "zeros after a short append": ("ext4", f"put('data', b'+more'); {COMMITS}", "data", b"old" + bytes(5)),
+    "zeros after a kept part of the appended data": (
+        "ext4",
+        f"put('data', b'a' * 509); write_back('data', 0); put('data', b'+more'); {COMMITS}",
+        "data",
+        b"old" + b"a" * 509 + bytes(5),
+    ),
     "a rename without its data": ("xfs", f"put('new', b'new'); rename('new', 'data'); {COMMITS}", "data", b""),
     "a truncation without the new data": (
         "ext4",

@@ -40,10 +40,10 @@ def in_lmdb(writemap: bool, syncs: bool) -> Opened:
         return dict(iter(transaction.cursor())), put
 
 
-def in_leveldb(syncs: bool) -> Opened:
+def in_leveldb(is_paranoid: bool, syncs: bool) -> Opened:
     import plyvel
 
-    database = plyvel.DB("store", create_if_missing=True, paranoid_checks=True, write_buffer_size=1 << 16)
+    database = plyvel.DB("store", create_if_missing=True, paranoid_checks=is_paranoid, write_buffer_size=1 << 16)
     return dict(iter(database)), partial(database.put, sync=syncs)
 
 
@@ -62,7 +62,8 @@ LIBRARIES = {
     "sqlite-wal": partial(in_sqlite, "wal"),
     "lmdb": partial(in_lmdb, False),
     "lmdb-writemap": partial(in_lmdb, True),
-    "leveldb": in_leveldb,
+    "leveldb": partial(in_leveldb, False),
+    "leveldb-paranoid": partial(in_leveldb, True),
     "rocksdb": in_rocksdb,
 }
 
