@@ -11,6 +11,7 @@ from splitbrain.histories.operation import Operation
 from .failure import failure_of
 from .record import Finding, RunRecord, Size
 from .server_record import ServerRecord
+from .trace.schema import Trace
 from .violation import Violation, violation_of
 from .words import counted
 
@@ -21,6 +22,7 @@ class JudgedRun:
     history: History
     verdicts: Sequence[Verdict]
     servers: ServerRecord | None = None
+    trace: Trace | None = None
 
     @cached_property
     def violation(self) -> Violation | None:

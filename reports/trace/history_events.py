@@ -1,0 +1,71 @@
+"""Events for what every mode records: operations, faults, violations and crashes. `numbered` gives them their ids."""
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from splitbrain.histories.event import NemesisEvent
+from splitbrain.histories.operation import Operation
+
+from ..record import Crash, Finding
+from ..words import answer, encodable, error_of, is_timed_out, keyed_request
+from .schema import Event
+
+
+def invocation_event(operation: Operation, client: str, server: str = "") -> Event:
+    return Event(
+        id=0,
+        time=operation.invoked,
+        kind="invoke",
+        node=client,
+        server=server,
+        text=keyed_request(operation),
+        operation=operation.index,
+    )
+
+
+def completion_event(operation: Operation, client: str, server: str = "") -> Event:
+    """The end of an operation that has a `completed` time."""
+    assert operation.completed is not None
+    has_response = operation.outcome != "info" and not is_timed_out(operation)
+    response = answer(operation) if has_response else "no response"
+    return Event(
+        id=0,
+        time=operation.completed,
+        kind="complete",
+        node=client,
+        server=server if has_response else "",
+        text=f"{keyed_request(operation)}: {'ok' if response == 'done' else response}",
+        operation=operation.index,
+        details={"error": error_of(operation)} if operation.error else {},
+    )
+
+
+def nemesis_event(event: NemesisEvent) -> Event:
+    """The start or the end of a fault."""
+    fault = f"{event.fault} {event.detail or ', '.join(event.targets)}".strip()
+    text = {"start": fault, "stop": f"end of {fault}"}.get(event.what, "heal all faults")
+    return Event(
+        id=0,
+        time=event.time,
+        kind="fault" if event.what == "start" else "heal",
+        text=text,
+        fault=event.unit,
+        targets=event.targets,
+    )
+
+
+def finding_event(finding: Finding) -> Event:
+    text = encodable(f"{finding.title}: {finding.sentence}")
+    details = {"location": finding.location} if finding.location else {}
+    return Event(id=0, time=finding.time, kind="violation", node=finding.node, text=text, details=details)
+
+
+def crash_event(crash: Crash) -> Event:
+    details = {"traceback": encodable("\n".join(crash.traceback))} if crash.traceback else {}
+    return Event(id=0, time=crash.time, kind="crash", node=crash.node, text=encodable(crash.sentence), details=details)
+
+
+def numbered(events: Iterable[Event]) -> tuple[Event, ...]:
+    """The events sorted by time, with ids from 0. Simultaneous events keep their order."""
+    return tuple(replace(event, id=id) for id, event in enumerate(sorted(events, key=lambda event: event.time)))

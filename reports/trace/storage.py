@@ -1,0 +1,26 @@
+"""Reads and writes `trace.json.gz`."""
+
+import gzip
+import zlib
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from .schema import FORMAT, Trace
+
+TRACE: Final = "trace.json.gz"
+
+
+def trace_bytes(trace: Trace) -> bytes:
+    """The content of the file. Equal traces give equal bytes."""
+    return gzip.compress(msgspec.json.encode(trace), compresslevel=3, mtime=0)
+
+
+def read_trace(directory: Path) -> Trace | None:
+    """The trace of a stored run. None if it has no readable one: passing runs and releases up to 0.7 store none."""
+    try:
+        trace = msgspec.json.decode(gzip.decompress((directory / TRACE).read_bytes()), type=Trace)
+    except (OSError, EOFError, zlib.error, msgspec.DecodeError):
+        return None
+    return trace if trace.format == FORMAT else None

@@ -1,0 +1,107 @@
+"""Encodes recorded Python values as JSON, and shows them as text.
+
+The keys of an object are path segments: `.name` for an attribute or a word, and `[1]` or `["a b"]` for other keys. So
+a `Change.path` indexes nested objects, and its segments read as an expression when they are joined. Three keys are
+reserved: `$` names the class of an object, `$set` holds the elements of a set, and `$raw` the text of any other value.
+
+>>> encode({"x": frozenset({2}), 7: (None, b"a")})
+{'.x': {'$set': [2]}, '[7]': [None, {'$raw': "b'a'"}]}
+>>> text(_)
+"{x: {2}, 7: [null, b'a']}"
+"""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from enum import Enum
+from typing import Any, Final
+
+import msgspec
+
+from ..words import clipped, encodable
+from .schema import Json
+
+_LARGEST_EXACT: Final = 2**53
+"""JavaScript rounds larger numbers."""
+
+
+def encode(value: Any) -> Json:
+    """The value as JSON."""
+    kind = type(value)
+    if value is None or kind is bool or (kind in (int, float) and abs(value) < _LARGEST_EXACT):
+        return value
+    if kind is str:
+        return value if value.isascii() else encodable(value)
+    if isinstance(value, msgspec.Struct):
+        return {"$": kind.__name__} | {f".{name}": encode(getattr(value, name)) for name in value.__struct_fields__}
+    if isinstance(value, tuple | list):
+        names = getattr(value, "_fields", ())
+        return encode(dict(zip(names, value, strict=True))) if names else [encode(item) for item in value]
+    if isinstance(value, Mapping):
+        return {segment(key): encode(item) for key, item in value.items()}
+    if isinstance(value, set | frozenset):
+        return {"$set": [encode(item) for item in sorted(value, key=repr)]}
+    return {"$raw": value.name if isinstance(value, Enum) else encodable(repr(value))}
+
+
+def segment(key: object) -> str:
+    """The path segment of an attribute or a key."""
+    if type(key) is str and key.replace("/", "_").isidentifier():
+        return f".{key}"
+    shown = "".join(_pieces(encode(key)))
+    return shown if type(key) is tuple and len(key) > 1 else f"[{shown}]"
+
+
+def path_text(path: Sequence[str]) -> str:
+    """A path of a change as an expression.
+
+    >>> path_text(("memory", ".log", "[3]")), path_text(("disk", ".term"))
+    ('log[3]', 'disk.term')
+    """
+    return "".join(path[1:]).removeprefix(".") if path[0] == "memory" and path[1:] else "".join(path)
+
+
+def text(value: Json, limit: int = 200) -> str:
+    """An encoded value on one line of at most `limit` characters."""
+    shown = ""
+    for piece in _pieces(value):
+        shown += piece
+        if len(shown) > limit:
+            break
+    return clipped(shown, limit)
+
+
+def _pieces(value: Json) -> Iterator[str]:
+    """The text in pieces, so that the start of a large value is cheap."""
+    if value is msgspec.UNSET:
+        yield "unset"
+    elif type(value) is int:
+        yield str(value)
+    elif isinstance(value, list):
+        yield from _enclosed("[", (("", item) for item in value), "]")
+    elif not isinstance(value, dict):
+        yield _scalar(value)
+    elif "$raw" in value:
+        yield value["$raw"]
+    elif "$set" in value:
+        yield from _enclosed("{", (("", item) for item in value["$set"]), "}")
+    elif "$" in value:
+        yield from _enclosed(f"{value['$']}(", (("", item) for key, item in value.items() if key != "$"), ")")
+    else:
+        yield from _enclosed("{", ((f"{_key_text(key)}: ", item) for key, item in value.items()), "}")
+
+
+def _enclosed(opening: str, items: Iterator[tuple[str, Json]], closing: str) -> Iterator[str]:
+    yield opening
+    for number, (label, item) in enumerate(items):
+        yield f", {label}" if number else label
+        yield from _pieces(item)
+    yield closing
+
+
+def _key_text(key: str) -> str:
+    if key.startswith("["):
+        return key if ", " in key else key[1:-1]
+    return key.removeprefix(".")
+
+
+_scalar: Final = json.JSONEncoder(ensure_ascii=False).encode
