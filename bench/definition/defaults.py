@@ -33,6 +33,9 @@ GENERAL: Final[Mapping[str, object]] = {
 REAL_TIME: Final[Mapping[str, object]] = {"operations": 300}
 """Where nodes are processes, which take a second to start again: there the time under faults has to be longer."""
 
+UNCAPPED: Final = 1_000_000
+"""The default of `operations` for a test with an explicit `time`. It only bounds the memory of a run."""
+
 SIMULATED_RATE: Final = 50
 """The highest default rate of a simulated database. Operations cost CPU time there, and few suffice to show a bug."""
 
