@@ -7,6 +7,9 @@
 
 The next run is of the kind that is furthest behind its share. Work is counted and not timed, and each run learns from
 a fixed number of the runs before it. So a search repeats on any machine, and with any number of workers.
+
+Runs with certain fixed numbers are independent: they have random faults whatever the earlier results are. Idle workers
+start them ahead of their turn, which changes the order of the runs but not their plans.
 """
 
 from collections import Counter
@@ -71,6 +74,7 @@ class Scheduler:
         self._ledger = _Ledger(
             kinds, table.tried, table.take_stall_points(), is_application=resolve(test)[0].fault_model.application
         )
+        self._has_independent_runs = "drawn" in kinds
         self._kinds: list[RunKind] = []
         """The kind of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
@@ -78,12 +82,18 @@ class Scheduler:
 
     def is_ready(self, number: int) -> bool:
         """Whether the runs have ended from which this one learns."""
+        if self._is_independent(number):
+            return True
         if not all(each in self._ended for each in range(self._ledger.runs.total(), _known_to(number))):
             return False
-        return self._kind_of(number) != "aimed" or all(each in self._ended for each in self._teachers())
+        if self._is_aimed_run_waiting():  # No later kind may be decided before that run is planned.
+            return False
+        return self._kind_of(number) != "aimed" or not self._is_aimed_run_waiting()
 
     def next_test(self, number: int, test: Test) -> Turn:
-        """Plan a run, from the test with its seed. Runs must be ready, and come in their order."""
+        """Plan a run, from the test with its seed. Runs must be ready, and in order unless they are independent."""
+        if self._is_independent(number):
+            return Turn(test, Effort("drawn"))
         kind = self._kind_of(number)
         earlier = len(self._runs[kind]) - 1
         if kind == "aimed":
@@ -104,7 +114,7 @@ class Scheduler:
 
     def final_table(self, last: float) -> SiteTable:
         """The table with all runs up to the number `last`. No run may follow."""
-        ended = [number for number in self._ended if number <= last]
+        ended = [number for number in self._ended if number <= last and not self._is_independent(number)]
         self._kind_of(max(ended, default=0))
         self._add_to_table([each for each in self._runs.get("aimed", [])[self._table.runs :] if each <= last])
         stalls = self._ledger.stalls
@@ -127,13 +137,23 @@ class Scheduler:
 
     def _kind_of(self, number: int) -> RunKind:
         """A resumed campaign decides the kinds of its earlier runs again, and comes to the same ones."""
+        if self._is_independent(number):
+            return "drawn"
         ledger = self._ledger
         for undecided in range(len(self._kinds), number + 1):
             for known in range(ledger.runs.total(), _known_to(undecided)):
                 ledger.add(self._kinds[known], *self._outcome(known))
-            self._kinds.append(ledger.least_served({kind: len(runs) for kind, runs in self._runs.items()}))
+            begun = {kind: len(runs) for kind, runs in self._runs.items()}
+            self._kinds.append("drawn" if self._is_independent(undecided) else ledger.least_served(begun))
             self._runs[self._kinds[-1]].append(undecided)
         return self._kinds[number]
+
+    def _is_independent(self, number: int) -> bool:
+        offset = number - tuning.FIRST_INDEPENDENT
+        return self._has_independent_runs and offset >= 0 and offset % tuning.INDEPENDENT_EVERY == 0
+
+    def _is_aimed_run_waiting(self) -> bool:
+        return self._kinds[-1:] == ["aimed"] and not all(each in self._ended for each in self._teachers())
 
     def _teachers(self) -> list[int]:
         """The aimed runs that the table still needs for the latest one. The first runs wait for all before them."""

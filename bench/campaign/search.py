@@ -133,7 +133,8 @@ class Search:
             ) as pool:
                 try:
                     with PRESSES.held():  # Only `_goes_on` raises, because the pool is used after the interrupt.
-                        work_off(left, pool, tell, self._goes_on, self._search.planned, self._search.is_ready)
+                        search = self._search  # A series reports its first failing seed, so no seed may overtake.
+                        work_off(left, pool, tell, self._goes_on, search.planned, search.is_ready, look_ahead=0)
                 except KeyboardInterrupt:
                     pool.interrupt()
                     work_off((), pool, tell, self._goes_on)

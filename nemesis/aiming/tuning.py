@@ -26,6 +26,8 @@ WORK_OF_START, WORK_OF_SECOND = 25, 4
 """The work of a server's start, and of a second of its virtual time, in operations. It fits servers in C and Go."""
 OVERLAP, LEAST_OVERLAP = 4, 2
 """A run learns nothing from one in so many of the runs before it, and at least so many. Workers may still run these."""
+FIRST_INDEPENDENT, INDEPENDENT_EVERY = 40, 16
+"""From this run on, one in so many needs no earlier results. More could exceed the share of random faults."""
 
 # The sizes of runs (bench/aiming/sizes.py)
 

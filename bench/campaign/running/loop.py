@@ -1,6 +1,7 @@
 """The main loop of a campaign, which sends tests to workers and collects their results."""
 
 from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
 from math import inf
 from typing import Final, Protocol
 
@@ -9,6 +10,8 @@ from .row import Row
 
 TICK: Final = 0.2
 """Seconds after which the caller is asked again, if no test is over before."""
+LOOK_AHEAD: Final = 4096
+"""The number of waiting jobs that a ready job may overtake."""
 
 
 class Executor(Protocol):
@@ -35,20 +38,27 @@ def work_off(
     more: Callable[[], bool],
     adjust: Callable[[Job], Job] = lambda job: job,
     is_ready: Callable[[Job], bool] = lambda _: True,
+    look_ahead: int = LOOK_AHEAD,
 ) -> None:
     """Run the tests in their order, as many at once as the executor takes, and tell of each when it is over.
 
     `more` is asked now and then: once it says no, no further test begins. Those that run are waited for.
     `adjust` may change a job in the moment in which it begins. A job waits for others until it `is_ready`.
+    Meanwhile, idle workers get later jobs that are ready.
     """
     left = iter(jobs)
-    job = next(left, None)
-    while job is not None or executor.busy:
+    waiting = list(islice(left, 1))
+    while waiting or executor.busy:
         if not more():
-            job = None
-        while job is not None and executor.takes(job) and (is_ready(job) or not executor.busy):
-            executor.begin(adjust(job))
-            job = next(left, None)
+            waiting.clear()
+        skipped = 0
+        while skipped < len(waiting) and executor.takes(waiting[skipped]):
+            if is_ready(waiting[skipped]) or not executor.busy:
+                executor.begin(adjust(waiting.pop(skipped)))
+            else:
+                skipped += 1
+            if skipped == len(waiting) and skipped <= look_ahead:
+                waiting.extend(islice(left, 1))
         if executor.busy:
             for row in executor.wait(TICK):
                 tell(row)

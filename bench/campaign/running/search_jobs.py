@@ -48,7 +48,7 @@ class SearchJobs:
         return place not in self._schedulers or self._schedulers[place].is_ready(number)
 
     def planned(self, job: Job) -> Job:
-        """The job as the search wants it. It must be ready, and jobs must come in their order."""
+        """The job as the search wants it. It must be the first one that is ready."""
         number, place = divmod(job.number, self._tests)
         if place not in self._schedulers:
             return job

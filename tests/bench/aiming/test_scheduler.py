@@ -66,7 +66,7 @@ def search(runs, workers=None, seeds=40, job=CLUSTER, campaign=None, done=()):
         jobs.tell(row)
     work_off(plan.left({row.number for row in done}), workers, jobs.tell, lambda: True, jobs.planned, jobs.is_ready)
     jobs.save()
-    return workers.begun
+    return sorted(workers.begun, key=lambda job: job.number)
 
 
 def of_kind(jobs, kind):
@@ -84,6 +84,16 @@ def test_the_plans_do_not_depend_on_the_number_of_workers(tmp_path):
     for count in (2, 3, 16):
         assert search(tmp_path / str(count), Workers(count)) == alone
         assert (tmp_path / str(count) / "sites.json").read_text() == (tmp_path / "alone" / "sites.json").read_text()
+
+
+@pytest.mark.slow
+def test_idle_workers_start_independent_runs_and_a_resumed_campaign_fills_the_gaps(tmp_path):
+    whole = search(tmp_path, workers := Workers(8), 60, campaign=tmp_path / "night")
+    assert [job.number for job in workers.begun[:5]] == [0, 1, 2, 40, 56]
+    done = workers.rows[:9]
+    resumed = search(tmp_path, Workers(3), 60, campaign=tmp_path / "night", done=done)
+    assert resumed == [job for job in whole if job.number not in {row.number for row in done}]
+    assert whole == search(tmp_path / "alone", seeds=60)
 
 
 def test_the_kinds_get_their_shares_and_begin_short(tmp_path):
