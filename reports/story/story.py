@@ -5,6 +5,7 @@ from typing import Final, Literal
 
 import msgspec
 
+from ..trace.rows import Row
 from ..words import clipped
 from .steps import Step
 
@@ -59,6 +60,14 @@ class Sentence(msgspec.Struct, frozen=True, kw_only=True):
     erases: bool = False
     marks: tuple[Mark, ...] = ()
     halves: "tuple[Sentence, ...]" = ()
+    row: Row | None = None
+    rank: int = 0
+    is_failure: bool = False
+
+    @property
+    def as_row(self) -> Row:
+        """Releases up to 0.7 stored only the text."""
+        return self.row or Row(self.node, self.text, "", "")
 
     @property
     def order(self) -> tuple[int, int]:
@@ -115,6 +124,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
 
     sentences: tuple[Sentence, ...]
     note: str = ""
+    conclusions: tuple[tuple[str, str], ...] = ()
     messages: tuple[int, ...] = ()
     lost: int | None = None
     events: tuple[Event, ...] = ()

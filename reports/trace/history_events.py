@@ -1,5 +1,6 @@
 """Events for what every mode records: operations, faults, violations and crashes. `numbered` gives them their ids."""
 
+import re
 from collections.abc import Iterable
 
 from msgspec.structs import replace
@@ -42,17 +43,28 @@ def completion_event(operation: Operation, client: str, server: str = "") -> Eve
 
 
 def nemesis_event(event: NemesisEvent) -> Event:
-    """The start or the end of a fault."""
-    fault = f"{event.fault} {event.detail or ', '.join(event.targets)}".strip()
-    text = {"start": fault, "stop": f"end of {fault}"}.get(event.what, "heal all faults")
+    """The start or the end of a fault, or the loss of a machine. For a crash, use `crash_event`."""
+    fault = fault_text(event.fault or event.what, event.detail or ", ".join(event.targets))
     return Event(
         id=0,
         time=event.time,
-        kind="fault" if event.what == "start" else "heal",
-        text=text,
+        kind="heal" if event.what in ("stop", "heal") else "fault",
+        text={"stop": f"end of {fault}", "heal": "heal all faults"}.get(event.what, fault),
         fault=event.unit,
         targets=event.targets,
     )
+
+
+def fault_text(family: str, detail: str) -> str:
+    """A fault with its targets. The sides of a partition are shown as sets.
+
+    >>> fault_text("partition", "s1 | s2 vs (isolate)")
+    'partition {s1} / {s2, vs}'
+    """
+    if family == "partition" and " | " in detail and not re.search("[,;→]", detail):
+        sides = detail.partition(" (")[0].split(" | ")
+        detail = " / ".join(f"{{{', '.join(side.split())}}}" for side in sides)
+    return f"{family} {detail}".strip()
 
 
 def finding_event(finding: Finding) -> Event:

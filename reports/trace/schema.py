@@ -74,11 +74,15 @@ class Function(_Record, frozen=True):
 
 
 class Call(_Record, frozen=True):
-    """The lines of `Trace.functions[function]` that an event executed. The handler has `depth` 0."""
+    """The lines of `Trace.functions[function]` that an event executed. The handler has `depth` 0.
+
+    `entry` is the line at which the function was entered, or at which a coroutine resumed.
+    """
 
     function: int
     lines: tuple[int, ...]
     depth: int = 0
+    entry: int = 0
 
 
 class Message(_Record, frozen=True):
@@ -105,6 +109,9 @@ class Change(_Record, frozen=True):
 
     `set` has no `before` if the field is new, and `delete` has no `after`. For `append`, `after` is the list of the
     elements that were added to a list or a set.
+
+    A kill changes only the disk. The restart's changes lead from the memory before the kill to the recovered memory,
+    so they show what the node has lost.
     """
 
     path: tuple[str, ...]
@@ -112,6 +119,10 @@ class Change(_Record, frozen=True):
     before: Json = UNSET
     after: Json = UNSET
     at: Location | None = None
+
+    @property
+    def is_on_disk(self) -> bool:
+        return self.path[0] == "disk"
 
 
 class FileCall(_Record, frozen=True):

@@ -11,6 +11,7 @@ reserved: `$` names the class of an object, `$set` holds the elements of a set, 
 """
 
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
 from typing import Any, Final
@@ -22,6 +23,11 @@ from .schema import Json
 
 _LARGEST_EXACT: Final = 2**53
 """JavaScript rounds larger numbers."""
+
+_ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
+"""Addresses differ between equal runs."""
+
+_ESCAPE_OR_WORD: Final = re.compile(r"\\+[nrt]|(\w+)")
 
 
 def encode(value: Any) -> Json:
@@ -40,7 +46,7 @@ def encode(value: Any) -> Json:
         return {segment(key): encode(item) for key, item in value.items()}
     if isinstance(value, set | frozenset):
         return {"$set": [encode(item) for item in sorted(value, key=repr)]}
-    return {"$raw": value.name if isinstance(value, Enum) else encodable(repr(value))}
+    return {"$raw": value.name if isinstance(value, Enum) else encodable(_ADDRESS.sub("", repr(value)))}
 
 
 def segment(key: object) -> str:
@@ -68,6 +74,21 @@ def text(value: Json, limit: int = 200) -> str:
         if len(shown) > limit:
             break
     return clipped(shown, limit)
+
+
+def words_in(value: Json) -> set[str]:
+    """The words and numbers anywhere in an encoded value. They only serve to select and to order what is shown.
+
+    >>> sorted(words_in({".x": ["SET\\ny", 12]}))
+    ['12', 'SET', 'x', 'y']
+    """
+    return set() if value is msgspec.UNSET else set(_ESCAPE_OR_WORD.findall(msgspec.json.encode(value).decode())) - {""}
+
+
+def has_key(value: Json, keys: Sequence[str]) -> bool:
+    """Whether an encoded value has all words of one of the keys."""
+    words = words_in(value) if keys else set()
+    return any(words_in(key) <= words for key in keys)
 
 
 def _pieces(value: Json) -> Iterator[str]:
