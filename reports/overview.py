@@ -1,104 +1,73 @@
-"""The page of a campaign: a single HTML file that needs no network."""
+"""The content of a campaign page. `splitbrain serve` shows the same tables of failure groups and runs."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from .assertions import Share, shares_sentence
 from .branches import Branches
-from .picture import Picture
-from .story.story import Event, Story
 from .templating import render_template
-from .times import TimeFormat
+from .tested import Tested
 
 
 @dataclass(frozen=True)
-class Example:
-    """One of the runs with the same cause. `report` is a link to its page, "" if the run was not kept."""
+class TrendPoint:
+    """A failure group in one campaign run. `status` is "" if the group was not open then."""
 
-    seed: int
-    report: str
-
-
-@dataclass(frozen=True)
-class Symptom:
-    """A further way in which the runs of a cause failed, with the sentence of its example."""
-
-    name: str
-    count: int
-    sentence: str
-    example: Example
+    campaign: str
+    status: str = ""
+    tone: str = "dim"
+    failures: int = 0
+    failed_reruns: int = 0
+    runs: int | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
-class Cause:
-    """One thing to fix. The sentence, the story and the picture are those of the first example, shrunk if possible.
+class FailureGroup:
+    """A row of the failure table: `failures` of `runs` failed in this way.
 
-    `mark` is its status, such as `new`, in the colour `tone`. `facts` are pairs of a label and a text. `remedy` is a
-    command that shrinks the run, if that is still to be done.
+    `summary`, `required_faults` and the URL `report` belong to the group's example, and are "" if unknown.
+    The expanded row shows `details` and `commands` (both with labels), and `examples` (a seed and a URL each).
     """
 
-    anchor: str
+    status: str
+    tone: str
     name: str
+    summary: str
     system: str
     options: str
-    grade: str
-    failed: bool
-    count: int
-    mark: str
-    tone: str
-    needs: str
-    function: str
-    sentence: str
-    facts: Sequence[tuple[str, str]]
-    story: Story | None
-    suspects: Sequence[Event]
-    clock: TimeFormat
-    evidence: Sequence[str]
-    picture: Picture | None
-    command: str
-    is_shrunk: bool
-    remedy: str
-    examples: Sequence[Example]
-    others: Sequence[Symptom]
+    failures: int
+    runs: int | None
+    required_faults: str
+    report: str
+    trend: Sequence[TrendPoint] = ()
+    details: Sequence[tuple[str, str]] = ()
+    commands: Sequence[tuple[str, str]] = ()
+    examples: Sequence[tuple[int, str]] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
-class Absence:
-    """An open cause of earlier campaigns that this one did not have. `report` is a link to its example, or ""."""
+class ListedRun:
+    """A row of the run list. `report` is a URL, or "" if the run was not saved."""
 
-    name: str
-    options: str
-    sentence: str
-    mark: str
-    tone: str
-    evidence: str
+    seed: int
+    verdict: str
+    failure: str
+    system: str
+    configuration: str
+    operations: int
+    faults: int
+    seconds: float
     report: str
+    command: str
 
 
 @dataclass(frozen=True)
-class Variant:
-    """The tests of one system that have the same bug and options, with the `causes` whose example is one of them.
-
-    They also had the `shared` causes, each so many times, which stand under other tests.
-    """
-
-    options: str
-    passed: int
-    failed: int
-    known: int
-    undecided: int
-    causes: Sequence[Cause] = ()
-    shared: Sequence[tuple[Cause, int]] = ()
-
-
-@dataclass(frozen=True)
-class SystemResults:
-    """The tests of one system, and what they have tested."""
+class SystemCoverage:
+    """The faults, branches and assertions that all runs of one system exercised."""
 
     name: str
-    variants: Sequence[Variant]
-    tested: str = ""
-    coverage: Branches | None = None
+    tested: Tested
+    branches: Branches | None = None
     shares: Sequence[Share] = ()
 
     @property
@@ -106,59 +75,33 @@ class SystemResults:
         return shares_sentence(self.shares)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Overview:
-    """The content of the page. `kinds` are the rows of the table of all tests, under its `columns`.
+    """The page. `title` counts the failure groups; `outcome` and `grades` count the runs.
 
-    `title` counts the causes, and `outcome` and `grades` count the runs.
-    `previous` is the name of the last campaign, "" if there was none.
-    `times` has, for equal parts of the campaign, a title and the numbers of tests that passed, failed, or did neither.
+    The first row of `configurations` contains the column names.
     """
 
     name: str
+    verdict: str
+    tone: str
     extent: str
     title: str
     outcome: str
     grades: str
-    systems: Sequence[SystemResults]
-    causes: Sequence[Cause]
-    more_causes: int
-    previous: str
-    absent: Sequence[Absence]
-    columns: Sequence[str]
-    kinds: Sequence[Sequence[str]]
-    times: Sequence[tuple[str, tuple[int, int, int]]]
+    groups: Sequence[FailureGroup]
+    omitted_groups: int
+    runs: Sequence[ListedRun]
+    total_runs: int
+    systems: Sequence[SystemCoverage]
+    configurations: Sequence[Sequence[str]]
     origin: str
+
+    @property
+    def fault_types(self) -> list[str]:
+        return sorted({family for system in self.systems for family in system.tested.episodes})
 
 
 def render_overview(overview: Overview) -> str:
-    """The page as HTML."""
-    return render_template("campaign.html", page=overview, bars=_bars(overview.times))
-
-
-@dataclass(frozen=True)
-class _Part:
-    tone: str
-    top: float
-    height: float
-
-
-@dataclass(frozen=True)
-class _Bar:
-    title: str
-    parts: Sequence[_Part]
-
-
-def _bars(times: Sequence[tuple[str, tuple[int, int, int]]]) -> list[_Bar]:
-    """A bar for each part of the campaign, as high as it had tests; 100 is the highest."""
-    most = max((sum(counts) for _, counts in times), default=0) or 1
-    bars = []
-    for title, counts in times:
-        top, parts = 100.0, []
-        for tone, count in zip(("good", "bad", "unsure"), counts, strict=True):
-            if count:
-                height = 100 * count / most
-                top -= height
-                parts.append(_Part(tone, round(top, 2), round(height, 2)))
-        bars.append(_Bar(title, parts))
-    return bars
+    """The page as a single HTML file that needs no network."""
+    return render_template("campaign.html", page=overview)

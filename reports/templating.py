@@ -5,6 +5,7 @@ import os
 import re
 import sys
 from base64 import b64encode
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -21,15 +22,23 @@ from .words import answer, clipped, counted, duration, error_of, keyed_request, 
 HERE: Final = Path(__file__).parent
 
 
-def render_template(template: str, *, served: bool = False, **values: object) -> str:
-    """The page as HTML; all values are escaped. A `served` page may load pages from its own server."""
-    is_report = template == "report.html"
-    css = "".join(
-        map(_static, ("page.css", *(("chronicle.css", "linearization.css") if is_report else ("lists.css",))))
-    )
-    script = (
-        _static("page.js") + (_static("chronicle.js") if is_report else "") + (_static("live.js") if served else "")
-    )
+def render_template(
+    template: str,
+    *,
+    styles: Sequence[str] = ("lists.css",),
+    script: str | None = None,
+    served: bool = False,
+    **values: object,
+) -> str:
+    """The page as HTML; all values are escaped. A `served` page may load pages from its own server.
+
+    `styles` are files in `static/`, and `script` is source text. The defaults are for the pages that list runs.
+    """
+    if template == "report.html" and script is None:
+        styles, script = ("chronicle.css", "linearization.css"), _static("page.js") + _static("chronicle.js")
+    css = "".join(map(_static, ("page.css", *styles)))
+    if script is None:
+        script = _static("lists.js") + (_static("live.js") if served else "")
     policy = (
         f"default-src 'none'; img-src data:; style-src {_hash(css)}; style-src-attr 'unsafe-inline'; "
         f"script-src {_hash(script)}" + ("; connect-src 'self'; frame-src 'self'" if served else "")

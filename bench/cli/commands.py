@@ -25,6 +25,7 @@ COMMANDS: Final = {
     "explore": "Try all orders of messages, timers and restarts, and show a shortest failing trace.",
     "check": "Judge recorded histories.",
     "explain": "Explain why a run failed.",
+    "show": "Open the report of a run in a browser.",
     "serve": "Show the runs of a directory in a browser.",
     "replay": "Run a recorded test again, and compare the two runs.",
     "shrink": "Find the fewest faults and operations that still fail.",
@@ -39,7 +40,7 @@ COMMANDS: Final = {
 SECTIONS: Final = {
     "Start here": ("demo", "new", "list"),
     "Test a system": ("run", "campaign", "check"),
-    "Look into a failure": ("explain", "replay", "shrink", "serve"),
+    "Look into a failure": ("show", "explain", "replay", "shrink", "serve"),
 }
 """The headings of the help. The remaining commands are only named."""
 

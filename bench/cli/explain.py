@@ -26,7 +26,7 @@ from ..aftermath import Aftermath
 from ..allowance import Allowance, OutOfTime
 from ..definition import catalogue
 from ..definition.test import Test
-from ..directories.directory import Results, find_run, read_cost, read_results
+from ..directories.directory import Results, read_cost, read_results
 from ..directories.names import HISTORY, REPORT, RESULTS, SMALLEST
 from ..driving.preparation import provenance_of, resolve
 from ..driving.replay_command import NO_PROMISE, replay_command
@@ -39,6 +39,7 @@ from ..second_failures import kept_second_failures
 from ..shrinking.checkpoint import read_checkpoint
 from ..worlds.choice import kind_of_test
 from ..worlds.provenance import differences, host_changes
+from .chosen_run import choose_run
 from .common_options import runs_dir, shrinking
 from .help import Command
 from .jobs import jobs_option
@@ -60,20 +61,21 @@ LEAST_RUNS: Final = 1.5
         "splitbrain explain runs/default/c8dfa8ae7e38 --json",
     ),
 )
-@click.argument("recorded", metavar="[RUN]", default="latest")
+@click.argument("recorded", metavar="[RUN]", required=False)
 @shrinking
 @jobs_option()
 @runs_dir
 @verbosity_options
 @json_option
-def command(recorded: str, shrink_seconds: float, runs_dir: Path) -> Output:
+def command(recorded: str | None, shrink_seconds: float, runs_dir: Path) -> Output:
     """Explain why RUN failed: the violation, the faults that it needs, and the events with their state changes.
 
-    RUN is a run directory, a run id, or `latest`, which is the default. The stored run is printed at once. A simulated
+    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure.
+    The stored run is printed at once. A simulated
     run that has not had this --shrink-time yet is then shrunk, and the smaller run is explained too. The
     exit code is that of the run.
     """
-    return explain_run(find_run(recorded, runs_dir), shrink_seconds, events=True)
+    return explain_run(choose_run(recorded, runs_dir), shrink_seconds, events=True)
 
 
 def explain_run(directory: Path, shrink_seconds: float, *, events: bool, spare: int = 0) -> Output:

@@ -31,8 +31,8 @@ from ..serving.server import RunServer
 def command(runs_dir: Path, host: str, port: int) -> None:
     """Show the runs in DIRECTORY (by default where runs are kept) in a browser, also while a campaign is running.
 
-    A table shows the causes of each campaign, night by night. Runs can be filtered by system and cause, and two
-    can be shown side by side. Ctrl-C ends it.
+    A table lists the failure groups of each campaign, with their trend. Runs can be searched, sorted, filtered and
+    compared side by side. Ctrl-C stops the server.
     """
     try:
         server = RunServer(runs_dir, host, port)

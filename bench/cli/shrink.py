@@ -20,7 +20,7 @@ from splitbrain.support.units import SECOND
 from ..allowance import Allowance
 from ..definition import catalogue
 from ..definition.test import Test
-from ..directories.directory import HISTORY, find_run, link_latest, place
+from ..directories.directory import HISTORY, link_latest, place
 from ..driving.driver import Progress
 from ..driving.preparation import resolve
 from ..exits import INVALID
@@ -34,6 +34,7 @@ from ..shrinking.history import smallest
 from ..shrinking.search import renumbered
 from ..shrinking.smallest import Shrinking, size_of
 from ..worlds.choice import kind_of_test
+from .chosen_run import choose_run
 from .commands import keep_failing
 from .common_options import budget, runs_dir
 from .help import Command
@@ -54,7 +55,7 @@ CAMPAIGN = "shrunk"
         "splitbrain shrink --emit-test test_stale_read.py",
     ),
 )
-@click.argument("recorded", metavar="[RUN]", default="latest")
+@click.argument("recorded", metavar="[RUN]", required=False)
 @click.option(
     "--emit-test",
     type=click.Path(dir_okay=False, path_type=Path),
@@ -66,15 +67,16 @@ CAMPAIGN = "shrunk"
 @runs_dir
 @verbosity_options
 @json_option
-def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budget) -> Output:
+def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget: Budget) -> Output:
     """Find the fewest faults and operations with which RUN still fails for the same cause.
 
-    RUN is a run directory, a run id, or `latest`, which is the default. The smallest run is kept in a run directory
+    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure.
+    The smallest run is kept in a run directory
     of its own. Ctrl-C ends the search, and keeps the smallest run so far, from which the next `shrink` goes on.
     A run in real time cannot be repeated, so its
     history is reduced to the operations that prove the violation.
     """
-    path = Path(shown_path(find_run(recorded, runs_dir).resolve()))  # `latest` will move.
+    path = choose_run(recorded, runs_dir)
     test = recorded_here(path).test
     if emit_test is not None and emit_test.exists():
         raise UsageError(f"{emit_test} exists already, and stays as it is: choose another name")

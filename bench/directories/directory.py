@@ -21,6 +21,7 @@ runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and
 """
 
 import os
+import re
 import shutil
 import sys
 from collections.abc import Iterable, Iterator, Mapping
@@ -323,7 +324,7 @@ def _read_faults(directory: Path) -> tuple[Fault, ...] | None:
 def find_run(name: str, runs: Path) -> Path:
     """The run directory that a user means: a path, `latest`, or a run id, which means the newest run of that test.
 
-    Raises RunDirectoryError if there is none.
+    A unique prefix stands for a run id, as in `3028a4` or `3028a4/smallest`. Raises RunDirectoryError if there is none.
     """
     if os.path.isfile(Path(name) / TEST):
         return Path(name)
@@ -333,7 +334,23 @@ def find_run(name: str, runs: Path) -> Path:
     for folder in (runs, *sorted(runs.glob("*"))):
         if os.path.isfile(folder / name / TEST):
             return max(_runs(folder / name).items())[1]
+    prefix, _, subdirectory = name.partition("/")
+    found = _run_with_prefix(prefix, runs)
+    if found is not None and os.path.isfile(found / subdirectory / TEST):
+        return found / subdirectory
     raise RunDirectoryError(f"{name}: no such run: give a run directory, or the id of a run in {runs}")
+
+
+def _run_with_prefix(prefix: str, runs: Path) -> Path | None:
+    """The newest run whose id starts with the prefix. Raises RunDirectoryError if several ids do."""
+    if not re.fullmatch("[0-9a-f]+", prefix):
+        return None
+    tests = (test for depth in ("", "*/") for test in runs.glob(f"{depth}{prefix}*/{TEST}"))
+    ids = sorted({test.parent.name for test in tests if re.fullmatch("[0-9a-f]+", test.parent.name)})
+    if len(ids) > 1:
+        listed = ", ".join(ids[:4]) + (", …" if ids[4:] else "")
+        raise RunDirectoryError(f"{prefix}: matches {len(ids)} run ids ({listed}): pass a longer prefix")
+    return find_run(ids[0], runs) if ids else None
 
 
 def _take(wanted: Path, test: str) -> tuple[Path, Path | None]:

@@ -8,21 +8,23 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 from typing import Final, NamedTuple
+from urllib.parse import quote
 
 import msgspec
 
 from splitbrain.errors import RunDirectoryError
-from splitbrain.reports.cause import alike, title
+from splitbrain.reports.cause import alike, name_of
+from splitbrain.reports.overview import FailureGroup
 from splitbrain.reports.words import variant
 
 from ..campaign.counting.tally import Symptom, is_known, shown_name
-from ..campaign.remembering.memory import CAUSES, Memory, Remembered, headline, read_memory
-from ..campaign.running.row import Row
+from ..campaign.remembering.memory import CAUSES, Memory, Remembered, Summary, headline, in_order, read_memory
+from ..campaign.running.row import INCONCLUSIVE, Row
 from ..campaign.running.store import PAGE, ROWS, Labels, read_labels
+from ..campaign.showing.stored_groups import remembered_group, saved_example
 from ..directories.kept_runs import KeptRun, kept_run
 from ..directories.names import CAMPAIGN, REPORT, RESULTS, SMALLEST, TEST
 from ..exits import INVALID, VALID, of_grade
-from .history import History, history_of
 
 MOST: Final = 50
 """Maximum number of runs that are listed for one cause, and of causes in one section."""
@@ -42,6 +44,7 @@ class Entry:
     """A run in the list. `path` and `report` are relative to the directory, and "" if the run was not kept."""
 
     kind: Kind
+    name: str
     seed: int
     sentence: str
     operations: int
@@ -77,7 +80,7 @@ class Group:
 class Section:
     """The runs of one campaign, or, without a `name`, all runs outside of campaigns. Failures come first.
 
-    A campaign has an `outcome` if a history shows it. `labels` are those of the campaign.
+    A campaign has an `outcome` if a history shows it, and otherwise its own `failures`.
     """
 
     name: str
@@ -86,6 +89,7 @@ class Section:
     groups: Sequence[Group]
     labels: Labels = field(default_factory=Labels)
     outcome: str = ""
+    failures: Sequence[FailureGroup] = ()
 
     def name_of(self, system: str) -> str:
         return shown_name(system, self.labels.names)
@@ -107,8 +111,30 @@ class Section:
         return sum(group.count for group in self.groups if group.passed)
 
     @property
-    def undecided(self) -> int:
-        return self.total - self.failed - self.known - self.passed
+    def counts(self) -> str:
+        """Such as `680 passed, 2 failed, 3 inconclusive`."""
+        counts = {"passed": self.passed, "failed": self.failed, "known": self.known}
+        counts["inconclusive"] = self.total - sum(counts.values())
+        return ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no runs"
+
+    @property
+    def runs(self) -> list[Entry]:
+        return [run for group in self.groups for run in group.runs]
+
+    def runs_like(self, kind: Kind) -> int:
+        """The number of runs with the system and options of this kind, whatever their verdict."""
+        same_system = (group for group in self.groups if group.kind.system == kind.system)
+        return sum(group.count for group in same_system if group.kind.options == kind.options)
+
+
+@dataclass(frozen=True)
+class History:
+    """The failure groups of all campaigns with one name. `page` is the path of the `newest` campaign's page."""
+
+    name: str
+    newest: Summary
+    page: str
+    groups: Sequence[FailureGroup]
 
 
 @dataclass
@@ -156,7 +182,9 @@ class Campaign:
                         self.known.add(kind)
                     if self.counts[kind] <= MOST and not row.passed:
                         ended = (row.started or self.created) + row.seconds
-                        self.entries.append(Entry(kind, row.seed, row.sentence, row.operations, ended, row.command))
+                        self.entries.append(
+                            Entry(kind, row.name, row.seed, row.sentence, row.operations, ended, row.command)
+                        )
 
     def _is_known(self, row: Row) -> bool:
         systems = (row.system, self.labels.names.get(row.system, row.system))
@@ -220,11 +248,12 @@ class RunIndex:
             groups = _groups(Counter(entry.kind for entry in alone), alone)
             labels = Labels(names={module: name for name, module in systems.items()})
             whole.append(Section("", "", max(entry.ended for entry in alone), groups, labels))
-        kinds = {group.kind for section in whole for group in section.groups}
-        sections = [replace(each, groups=[group for group in each.groups if is_chosen(group.kind)]) for each in whole]
+        listed = (run for section in whole for run in section.runs if system in ("", run.kind.system))
+        causes = {cause: cause} | {run.kind.cause: run.name for run in listed}
+        sections = [self._filtered(each, [group for group in each.groups if is_chosen(group.kind)]) for each in whole]
         sections = [each for each in sections if each.groups or not (system or cause)]
         histories = [
-            self._history(folder.parent, memory, chosen)
+            self._history(folder, memory, chosen)
             for folder, memory in memories.items()
             if (chosen := [*filter(has_chosen, memory.causes)]) or not (system or cause)
         ]
@@ -240,19 +269,49 @@ class RunIndex:
             "systems": {
                 kind.system: each.name_of(kind.system) for each in whole for kind in (g.kind for g in each.groups)
             },
-            "causes": sorted({cause, *(kind.cause for kind in kinds if system in ("", kind.system))} - {""}),
+            "causes": {key: name for key, name in sorted(causes.items()) if key},
             "system": system,
             "cause": cause,
             "total": sum(each.total for each in others),
             "failed": sum(each.failed for each in others),
             "most": MOST,
-            "title_of": title,
         }
 
-    def _history(self, runs: Path, memory: Memory, causes: Sequence[Remembered]) -> History:
-        return history_of(
-            memory, causes, lambda path: self._relative(found) if (found := self.find(runs / path)) else ""
+    def _filtered(self, section: Section, groups: Sequence[Group]) -> Section:
+        """The section with only these groups. Failure rates still refer to all of its runs."""
+        failed = (each for each in groups if not (section.outcome or each.passed or each.kind.grade in INCONCLUSIVE))
+        return replace(section, groups=groups, failures=[self._failure(section, each) for each in failed if each.runs])
+
+    def _failure(self, section: Section, group: Group) -> FailureGroup:
+        first = group.runs[0]
+        report = self.find(first.report) if first.report else None
+        example = saved_example(report)
+        return FailureGroup(
+            status="known" if group.known else group.kind.grade,
+            tone="dim" if group.known else "bad" if group.failed else "unsure",
+            name=first.name,
+            summary=example.summary or first.sentence,
+            system=section.name_of(group.kind.system),
+            options=group.kind.options,
+            failures=group.count,
+            runs=section.runs_like(group.kind) if section.name else None,  # Multi-seed runs save only failures.
+            required_faults=example.required_faults,
+            report=self._url(report),
+            commands=[("Reproduce", first.command)] if first.command else [],
+            examples=[(first.seed, self._url(report))],
         )
+
+    def _history(self, folder: Path, memory: Memory, causes: Sequence[Remembered]) -> History:
+        groups = []
+        for cause in in_order(each for each in causes if each.failed):
+            saved = cause.examples[0].directory
+            report = self.find(folder.parent / saved / REPORT) if saved else None
+            groups.append(remembered_group(cause, memory, saved_example(report), self._url(report)))
+        name = memory.name or memory.nights[0].directory
+        return History(name, memory.nights[-1], self._relative(folder / PAGE), groups)
+
+    def _url(self, path: Path | None) -> str:
+        return f"/files/{quote(self._relative(path))}" if path else ""
 
     def _read_memory(self, folder: Path) -> Memory | None:
         """None if the campaign has not ended, or its file cannot be read."""
@@ -289,7 +348,8 @@ class RunIndex:
                 if (run := self._kept[folder][1]) is not None:
                     cause = run.cause or ("" if run.exit_code == VALID else alike(run.sentence))
                     kind = Kind(run.system, variant(run.bug, run.options), cause, run.grade)
-                    entry = Entry(kind, run.seed, run.violation or run.sentence, run.operations, run.ended)
+                    name = name_of(cause, cause.split(":")[:1])
+                    entry = Entry(kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended)
                     yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))
 
     def _folders(self, file: str, depths: tuple[str, ...]) -> set[Path]:

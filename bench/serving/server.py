@@ -69,7 +69,7 @@ class _Handler(BaseHTTPRequestHandler):
         if url.path == "/compare":
             reports = query.get("run", [])
             if len(reports) != 2 or not all(map(self.server.index.find, reports)):
-                return self._problem(HTTPStatus.BAD_REQUEST, "Tick exactly two runs to compare them")
+                return self._problem(HTTPStatus.BAD_REQUEST, "Select exactly two runs to compare them")
             return self._page(HTTPStatus.OK, "compare.html", reports=reports)
         name = unquote(url.path.removeprefix("/files/"))
         path = self.server.index.find(name) if url.path.startswith("/files/") else None

@@ -42,22 +42,19 @@ def test_failures_come_first_and_a_campaign_is_followed(server: RunServer, tmp_p
         assert "default/good/report.html" not in page
 
 
-def test_runs_are_grouped_by_campaign_and_cause_and_valid_ones_are_folded(server: RunServer, tmp_path: Path) -> None:
+def test_runs_are_grouped_by_campaign_and_cause(server: RunServer, tmp_path: Path) -> None:
     weak = msgspec.structs.replace(ROW, options=(("w", "1"),))
     valid = msgspec.structs.replace(ROW, grade="valid", cause="", options=(("w", "majority"),))
     rows = [msgspec.structs.replace(row, seed=seed) for row, n in ((weak, 3), (valid, 700)) for seed in range(n)]
     (tmp_path / "runs" / "night" / "results.jsonl").write_bytes(msgspec.json.Encoder().encode_lines(rows))
     shutil.copytree(tmp_path / "runs" / "default" / "bad", tmp_path / "runs" / "replay" / "bad")
-    page = get(server, "/")[1]
-    night, single = (next(each for each in page.split("<section>") if name in each) for name in ("night", "Single"))
-    assert night.count("<article") == single.count("<article") == 1
-    shown, folded = night.split("<details", 1)
-    assert "raft, w=1 · invalid · 3 runs" in shown
-    assert (shown.count('class="run"'), folded.count('class="run"')) == (1, 2)
-    assert "700 valid runs" in folded
-    assert "raft, w=majority" in folded
-    assert "ping_pong, bug previous-ping · invalid · 2 runs" in single
-    assert "default/good" not in single.partition("<details")[0]
+    single, night = sorted(server.index.listing("", "")["sections"], key=lambda section: section.name)
+    assert [(each.system, each.options, each.failures, each.runs) for each in night.failures] == [("raft", "w=1", 3, 3)]
+    assert (night.passed, len(night.runs)) == (700, 3)
+    assert [(each.system, each.options, each.failures) for each in single.failures] == [
+        ("ping_pong", "bug previous-ping", 2)
+    ]
+    assert [run.kind.grade for run in single.runs] == ["invalid", "invalid", "valid"]
     assert '<a href="/"' in get(server, "/files/default/bad/report.html")[1]
 
 

@@ -8,10 +8,8 @@ from typing import Any
 import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
 from samples.handmade import MS, Step, build, judge, record
-from served_runs import LINE, served
 
 from splitbrain import check, linearizable
-from splitbrain.bench.cli import main
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports.page import render, render_check
 
@@ -153,36 +151,6 @@ def test_transactions_show_their_cycle(reader: Reader, tmp_path: Path) -> None:
     page = reader.read(tmp_path / "report.html", ".picture .cycle")
     assert page.locator(".chart .edge").count() == 2
     assert page.locator(".picture .cycle tspan, .chart .kind").all_text_contents() == ["rw"] * 4
-
-
-@pytest.mark.slow
-def test_a_campaign_shows_each_cause_by_a_run(reader: Reader, tmp_path: Path) -> None:
-    options = ["--bug", "no-table", "--seeds", "4", "--processes", "1", "--runs-dir", str(tmp_path)]
-    main.run(["campaign", "exactly_once", *options])
-    page = reader.read(tmp_path / "exactly_once" / "index.html", ".thumbnail")
-    assert page.locator(".thumbnail").count() == page.locator(".cause").count()
-    sentence = page.locator(".cause .violation").first.inner_text()
-    page.get_by_text("See how it happened").first.click()
-    assert sentence[1:40] in page.text_content("body")
-
-
-@pytest.mark.slow
-def test_the_served_list_is_live_and_compares_two_runs(browser: Any, tmp_path: Path) -> None:
-    with served(tmp_path) as server, browser.new_page(viewport=NARROW) as page:
-        troubles: list[str] = []
-        page.on("console", lambda message: troubles.append(message.text))
-        page.goto(server.url)
-        page.get_by_text("1 valid run").click()
-        for box in page.get_by_role("checkbox").all():
-            box.check()
-        (tmp_path / "night" / "results.jsonl").write_bytes(LINE)
-        page.get_by_text("2 of 3 runs failed").wait_for()
-        assert page.locator("details[open]").count() == 1
-        assert page.evaluate(PROBLEMS) == []
-        page.get_by_text("Compare two ticked runs").click()
-        frames = (page.locator("iframe").nth(n).content_frame for n in range(2))
-        assert [frame.locator("header b").first.inner_text() for frame in frames] == ["INVALID", "VALID"]
-        assert troubles == []
 
 
 @pytest.mark.slow

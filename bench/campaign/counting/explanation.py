@@ -65,14 +65,7 @@ class Explanation:
     @property
     def needs(self) -> tuple[Family, ...] | None:
         """The family of each fault that the failure needs; None if that is not known."""
-        if self.results is None or self.results.violation is None:
-            return None
-        record, story = self.results.record, self.story
-        if not record.faults_begun or (story is not None and story.needs_no_fault):
-            return ()
-        if story is None or not self.is_shrunk:
-            return None
-        return tuple(effect.family for effect in record.effects if effect.unit in story.needs) or None
+        return None if self.results is None else required_faults(self.results, is_shrunk=self.is_shrunk)
 
     @property
     def function(self) -> str:
@@ -109,6 +102,18 @@ class Explanation:
             return None
         last = next((position for position in story.look_at if position not in story.raised), None)
         return next((event for event in story.events if event.position == last), None)
+
+
+def required_faults(results: Results, *, is_shrunk: bool) -> tuple[Family, ...] | None:
+    """The family of each fault that a run's failure requires; None if that is unknown."""
+    if results.violation is None:
+        return None
+    record, story = results.record, results.record.story
+    if not record.faults_begun or (story is not None and story.needs_no_fault):
+        return ()
+    if story is None or not is_shrunk:
+        return None
+    return tuple(effect.family for effect in record.effects if effect.unit in story.needs) or None
 
 
 def explanation_of(row: Row, directory: Path | None) -> Explanation:

@@ -207,6 +207,10 @@ class Tally:
         self.repeats["failed" if has_failed else "passed" if row.passed else "had no verdict"] += 1
         return self._add_symptom(row, is_test=False) if has_failed else None
 
+    def runs_of(self, tests: Iterable[int]) -> int:
+        """The number of runs of the tests with these positions in the plan."""
+        return sum(self.runs[test].count for test in tests if test in self.runs)
+
     def name_of(self, system: str) -> str:
         return shown_name(system, self._names)
 

@@ -78,11 +78,15 @@ class Repeats(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Mark(msgspec.Struct, frozen=True):
-    """A cause in one campaign: the number of `tests` and of `repeats` that had it."""
+    """A cause in one campaign: the number of `tests` and of `repeats` that had it.
+
+    `runs` counts all runs of the tests that had it. Releases up to 0.7 did not store it.
+    """
 
     status: Status
     tests: int = 0
     repeats: int = 0
+    runs: int | None = None
 
     @property
     def is_seen(self) -> bool:

@@ -45,7 +45,9 @@ class Remembering:
             samples=tuple(self._samples(cause, watches, place)),
             repeats=repeats,
             last_seen=self._name,
-            marks=self._with_mark(marks, Mark(status, cause.count, cause.repeats)),
+            marks=self._with_mark(
+                marks, Mark(status, cause.count, cause.repeats, self._night.tally.runs_of(cause.tests))
+            ),
         )
 
     def absent(self) -> Iterator[tuple[Watch, Remembered]]:

@@ -8,7 +8,7 @@ from splitbrain.reports.assertions import shares_sentence
 from splitbrain.reports.words import plain, printable
 
 from ..remembering.triage import Triage
-from .words import TOLERATED, absence, counted_name, faults, is_tolerated, mark, repeated, table, tested_sentence
+from .words import absence, counted_name, faults, listed_causes, mark, repeated, table, tested_sentence
 
 LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|[\w./-]*:[\w+-]+:)+"
 """Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
@@ -31,12 +31,11 @@ def markdown(name: str, triage: Triage) -> str:
         lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(tally.name_of(system))}: {branches.sentence}"]
-    for cause in triage.causes:
+    for cause in listed_causes(triage):
         shown = cause.explanation
         tests = f" (with {_cell(cause.options)})" if cause.options else ""
         title = ", ".join(filter(None, (f"**{_cell(counted_name(cause))}**{tests}", mark(triage, cause))))
         lines += ["", title, "", _cell(shown.sentence)]
-        lines += ["", TOLERATED] if is_tolerated(triage, cause) else []
         lines += ["", f"{repeated(cause)}."] if cause.repeats else []
         lines += ["", _escaped(": ".join(fact))] if (fact := faults(cause)) else []
         lines += ["", f"    {printable(shown.first_command)}"]

@@ -22,7 +22,6 @@ from ..running.row import Repeat
 
 MOST: Final = 20
 """How many causes the terminal shows; the page has them all."""
-TOLERATED: Final = "So few inconclusive runs do not fail the campaign."
 
 
 def counted(tally: Tally) -> str:
@@ -73,7 +72,9 @@ def length(seconds: float) -> str:
 
 
 def cause_lines(group: Group) -> list[Line]:
-    """A symptom, the moment it is seen for the first time."""
+    """A symptom, the moment it is seen for the first time. Inconclusive runs are only counted."""
+    if group.is_inconclusive:
+        return []
     row = group.examples[0]
     is_repeat = isinstance(row, Repeat)
     said = (("known", group.known), ("still there", group.is_old), ("new", group.new and not is_repeat))
@@ -119,7 +120,7 @@ def digest(triage: Triage) -> Iterator[Line]:
     is_wanted = few or tally.coverage or tally.assertions
     yield from (line for line in totals(tally) if is_wanted or line.tone == "unsure")
     yield from _causes(triage)
-    yield from (Line(""),) if triage.causes or triage.absent else ()
+    yield from (Line(""),) if listed_causes(triage) or triage.absent else ()
 
 
 def last_line(tally: Tally, seconds: float) -> Line:
@@ -136,14 +137,19 @@ def verdict_line(triage: Triage, spent: str) -> Line:
     return Line("; ".join(filter(None, (text, triage.caveat))), tone, verdict=True)
 
 
+def listed_causes(triage: Triage) -> list[Cause]:
+    """The groups to show. Inconclusive runs are only counted, unless there are too many for the campaign to pass."""
+    return [cause for cause in triage.causes if triage.objection or not cause.is_inconclusive]
+
+
 def _causes(triage: Triage) -> Iterator[Line]:
-    for cause in triage.causes[:MOST]:
+    causes = listed_causes(triage)
+    for cause in causes[:MOST]:
         yield Line("")
         yield from _cause(cause, mark(triage, cause))
-        yield from (Line(f"  {TOLERATED}", "dim"),) if is_tolerated(triage, cause) else ()
-    if len(triage.causes) > MOST:
+    if len(causes) > MOST:
         yield Line("")
-        yield Line(f"… and {len(triage.causes) - MOST:,} more causes in the report", "dim")
+        yield Line(f"… and {len(causes) - MOST:,} more causes in the report", "dim")
     for each in triage.absent[:MOST]:
         yield Line("")
         yield Line(f"{each.status}: {plain(each.cause.full_name)}", tone_of(each.status))
@@ -231,7 +237,11 @@ def repeated(cause: Cause) -> str:
 
 def needs(cause: Cause) -> str:
     """The faults that the shrunk run needs, such as `2 × kill, partition`; "" if that is not known."""
-    needed = cause.explanation.needs
+    return fault_list(cause.explanation.needs)
+
+
+def fault_list(needed: tuple[str, ...] | None) -> str:
+    """Such as `2 × kill, partition` or `no fault`; "" for None."""
     counts = sorted(Counter(needed or ()).items())
     listed = ", ".join(family if count == 1 else f"{count} × {family}" for family, count in counts)
     return "no fault" if needed == () else listed

@@ -116,7 +116,7 @@ def test_known_takes_the_new_name_and_the_old() -> None:
     assert not Tally(known=["raft: stale read", "paxos: lost write"]).add(failed(LOST)).known
 
 
-def test_a_cause_stands_under_its_tests_and_real_time_is_not_shrunk(tmp_path: Path) -> None:
+def test_a_cause_has_the_rate_of_its_tests_and_real_time_is_not_shrunk(tmp_path: Path) -> None:
     tests = [Test("raft", servers=servers, world="local") for servers in (3, 5, 7)]
     plan = CampaignPlan(tests=tuple(Job(test=test) for test in tests), seeds=1)
     night = Night(tmp_path, About(plan=plan, provenance={}), Memory())
@@ -124,11 +124,10 @@ def test_a_cause_stands_under_its_tests_and_real_time_is_not_shrunk(tmp_path: Pa
     tally.add(failed(STALE, plan.job(0), tested=Tested(episodes={"kill": 1, "pause": 2})))
     tally.add(failed(STALE_CAS, plan.job(1), tested=Tested(episodes={"pause": 1})))
     tally.add(without_result(plan.job(2), "valid", ""))
-    (system,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "").systems
-    assert [len(each.causes) + len(each.shared) for each in system.variants] == [1, 1, 0]
-    (cause,) = (cause for each in system.variants for cause in each.causes)
-    assert dict(cause.facts)["Example"] == "Not shrunk, because a run in real time cannot be repeated exactly"
-    assert dict(cause.facts)["Faults in all its runs"] == "pause"
+    (cause,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "").groups
+    assert (cause.failures, cause.runs) == (2, 2)
+    assert dict(cause.details)["Example"] == "Not shrunk, because a run in real time cannot be repeated exactly"
+    assert dict(cause.details)["Faults in all its runs"] == "pause"
     assert Keeping(tmp_path, plan, tally, 3, 60, 1).missing() == ([], [])
 
 
@@ -159,8 +158,9 @@ def test_each_cause_has_a_shrunk_run(
     assert majority["ends_in"].startswith("on_Vote (")
     assert silence["shrunk"]
     assert silence["needs_faults"]
-    sections = Path("runs/two/index.html").read_text().split('<section class="variant">')[1:]
-    for section, cause in zip(sections, (majority, silence), strict=True):
+    rows = Path("runs/two/index.html").read_text().split("<tbody data-searched>")[1:]
+    for cause in (majority, silence):
+        (section,) = (row for row in rows if f"<small>bug {cause['bug']}</small>" in row)
         (command,) = re.findall(r"<code>splitbrain (replay .*?)</code>", section)
         assert command == f"replay {cause['examples'][0]['run']}/smallest"
         assert main.run(command.split()) == 1

@@ -382,7 +382,7 @@ def test_few_inconclusive_runs_pass_and_many_do_not(
     assert ElementTree.parse("j.xml").getroot().get("failures") == str(int(bool(objection)))
     for text in (Path("m.md").read_text(), Path("runs/n/index.html").read_text()):
         assert objection in text
-        assert ("do not fail the campaign" in text) == (not objection and not known)
+    assert ('class="failures"' in Path("runs/n/index.html").read_text()) == bool(objection)
 
 
 def test_one_run_that_does_not_start_fails_a_campaign_and_so_does_no_run_at_all(night: Nights) -> None:

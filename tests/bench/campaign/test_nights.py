@@ -71,12 +71,12 @@ def test_six_nights(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     assert night(SECOND, 300, 2, known=("store: quota",)) == (0, "1 known cause")
 
     (history,) = RunIndex(Path("runs")).listing("", "")["histories"]
-    assert [column.night.directory for column in history.columns] == ["n-6", "n-5", "n-4", "n-3", "n-2", "n"]
-    second, first = history.rows
-    assert (second.cause.full_name, first.cause.full_name) == ("store: quota", f"store: {name}")
-    assert [cell.text for cell in second.cells] == ["2 runs", "2 runs", "", "", "", ""]
-    failures = f"{sum(not row.passed for row in rows)} runs"
-    assert [first.cells[each].text for each in (0, 1, 2, 4, 5)] == ["", "", "gone", "1 repeat", failures]
+    second, first = history.groups
+    assert [point.campaign for point in first.trend] == ["n", "n-2", "n-3", "n-4", "n-5", "n-6"]
+    assert [(group.system, group.name) for group in history.groups] == [("store", "quota"), ("store", name)]
+    assert [point.failures for point in second.trend] == [0, 0, 0, 0, 2, 2]
+    assert [point.status for point in first.trend] == ["new", "still there", "still there", "gone", "", ""]
+    assert (first.trend[0].failures, first.trend[1].failed_reruns) == (sum(not row.passed for row in rows), 1)
 
 
 def _passes(draws: int, seed: int) -> bool:

@@ -1,0 +1,142 @@
+"""The campaign page and the page of `splitbrain serve` in a browser."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from served_runs import LINE, served
+
+from splitbrain.bench.cli import main
+from splitbrain.reports.overview import FailureGroup, ListedRun, Overview, TrendPoint, render_overview
+
+pytestmark = pytest.mark.slow
+
+MARKUP = '</script><img src=x onerror="console.log(1)">'
+SCROLLS_SIDEWAYS = "document.documentElement.scrollWidth > innerWidth"
+
+
+@pytest.fixture
+def page(browser: Any) -> Iterator[Any]:
+    """A tab that must end without console messages or errors."""
+    problems: list[object] = []
+    with browser.new_page(
+        viewport={"width": 1440, "height": 800}, permissions=["clipboard-read", "clipboard-write"]
+    ) as tab:
+        tab.on("console", lambda message: problems.append(message.text))
+        tab.on("pageerror", lambda error: problems.append(error.message))
+        yield tab
+    assert problems == []
+
+
+@pytest.fixture
+def ten_groups(page: Any, tmp_path: Path) -> Any:
+    groups = [
+        FailureGroup(
+            status="new",
+            tone="bad",
+            name=f"anomaly{number}",
+            summary=MARKUP * 8,
+            system="raft",
+            options=MARKUP,
+            failures=3,
+            runs=20,
+            required_faults="kill, partition",
+            report="report.html",
+            trend=[TrendPoint(MARKUP, "new", "bad", 3)] * 30,
+            commands=[("Reproduce", MARKUP)],
+        )
+        for number in range(10)
+    ]
+    runs = [
+        ListedRun(
+            seed=seed,
+            verdict=verdict,
+            failure="",
+            system="raft",
+            configuration=MARKUP,
+            operations=operations,
+            faults=0,
+            seconds=0.1,
+            report="",
+            command=MARKUP,
+        )
+        for seed, verdict, operations in ((1, "invalid", 900), (2, "valid", 1200), (3, "invalid", 95))
+    ]
+    overview = Overview(
+        name="nightly",
+        verdict="FAILED",
+        tone="bad",
+        extent="3 runs",
+        title="10 new",
+        outcome="2 failed",
+        grades="",
+        groups=groups,
+        omitted_groups=0,
+        runs=runs,
+        total_runs=3,
+        systems=[],
+        configurations=[["system"]],
+        origin="",
+    )
+    (tmp_path / "index.html").write_text(render_overview(overview), "utf-8")
+    page.goto((tmp_path / "index.html").as_uri())
+    return page
+
+
+def column(page: Any, table: str, number: int) -> list[str]:
+    return list(page.locator(f"{table} tbody tr:visible td:nth-child({number})").all_inner_texts())
+
+
+def test_ten_groups_fit_on_a_screen_and_expand_to_a_command(ten_groups: Any) -> None:
+    page = ten_groups
+    table = page.locator(".failures").bounding_box()
+    assert table["y"] + table["height"] <= 800
+    page.get_by_text("anomaly3").click()
+    assert page.locator(".expanded:visible code").all_inner_texts() == [MARKUP]
+    assert page.locator("img").count() == 0
+    page.locator(".expanded:visible button").click()
+    assert page.evaluate("navigator.clipboard.readText()") == MARKUP
+    page.set_viewport_size({"width": 390, "height": 800})
+    assert not page.evaluate(SCROLLS_SIDEWAYS)
+
+
+def test_runs_are_sorted_by_value_and_searched_by_word(ten_groups: Any) -> None:
+    page = ten_groups
+    for seeds in (["3", "1", "2"], ["2", "1", "3"]):
+        page.get_by_role("button", name="Operations").click()
+        assert column(page, "#runs", 1) == seeds
+    page.keyboard.type("/raft valid")
+    assert column(page, "#runs", 1) == ["2"]
+    page.fill("#search", "anomaly7")
+    assert page.locator(".name b:visible").all_inner_texts() == ["anomaly7"]
+
+
+def test_a_campaign_and_serve_show_the_same_table(page: Any, tmp_path: Path) -> None:
+    options = ["--bug", "previous-ping", "--seeds", "3", "--operations", "5", "--runs-dir", str(tmp_path)]
+    assert main.run(["campaign", "ping_pong", *options]) == 1
+    page.goto((tmp_path / "ping_pong" / "index.html").as_uri())
+    assert column(page, ".failures", 4) == ["3/3"]
+    assert column(page, "#runs", 1) == ["0", "1", "2"]
+    table = page.inner_text(".failures")
+    with served(tmp_path) as server:
+        page.goto(server.url)
+        assert page.locator(".failures").first.inner_text() == table
+        page.get_by_role("link", name="Open").first.click()
+        page.get_by_role("link", name="All runs").wait_for()
+
+
+def test_the_served_list_keeps_its_state_when_runs_arrive_and_compares_two(page: Any, tmp_path: Path) -> None:
+    with served(tmp_path) as server:
+        page.set_viewport_size({"width": 390, "height": 800})
+        page.goto(server.url)
+        page.get_by_role("button", name="Verdict").dblclick()
+        for box in page.get_by_role("checkbox").all():
+            box.check()
+        (tmp_path / "night" / "results.jsonl").write_bytes(LINE)
+        page.get_by_text("2 of 3 runs failed").wait_for()
+        assert column(page, "#runs-", 3) == ["valid", "invalid"]
+        assert not page.evaluate(SCROLLS_SIDEWAYS)
+        page.get_by_text("Compare two selected runs").click()
+        for number, verdict in enumerate(("VALID", "INVALID")):
+            page.locator("iframe").nth(number).content_frame.get_by_text(verdict, exact=True).first.wait_for()
