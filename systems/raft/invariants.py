@@ -170,7 +170,7 @@ class LeaderCompleteness:
     def usurped(state: Committed) -> Broken | None:
         """What is broken if somebody without the committed entry could be elected."""
         for name, candidate in state.servers.items():
-            if candidate.holds(state.upto, state.term) or name not in candidate.members:
+            if candidate.holds(state.upto, state.term):
                 continue
             voters = [
                 member
