@@ -169,7 +169,15 @@ def _mentioned(source: bytes, package: tuple[str, ...]) -> tuple[frozenset[str],
             case ast.ImportFrom(module, names, level):
                 base = package[: len(package) - level + 1] if level else ()
                 imported += [(*base, *(module.split(".") if module else ()), each.name) for each in names]
+            case ast.Call(ast.Name("store") | ast.Attribute(attr="store")):
+                strings |= _words_of_strings(tree)
             case ast.Constant(str(text)) if len(text) < 200 and text.isprintable():
                 strings.add(text)
     with_parents = (".".join(parts[:length]) for parts in imported for length in range(1, len(parts) + 1))
     return frozenset(with_parents), frozenset(strings)
+
+
+def _words_of_strings(tree: ast.AST) -> set[str]:
+    """A declared store names its programs inside command lines, as in `node {here}/server.js --port {port}`."""
+    texts = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str))
+    return {word.strip("'\"").removeprefix("{here}/") for text in texts for word in text.split() if word.isprintable()}
