@@ -16,7 +16,7 @@ from splitbrain.histories.formats import jsonl
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import Journal
 from splitbrain.nemesis.plan import Plan
-from splitbrain.reports.failure import cause
+from splitbrain.reports.failure import cause, first_sign
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.server_record import ServerRecord
@@ -37,7 +37,15 @@ FORMAT: Final = 2
 def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Results:
     """The results of a run, as they are stored."""
     run = JudgedRun(record, history, verdicts)
-    return Results(format=FORMAT, record=record, operations=len(history), cause=cause(run), violation=run.violation)
+    sign = first_sign(run)
+    return Results(
+        format=FORMAT,
+        record=record,
+        operations=len(history),
+        cause=cause(run),
+        violation=run.violation,
+        origin=sign.origin if sign else None,
+    )
 
 
 def write_finished(

@@ -8,6 +8,7 @@ from typing import Final
 import msgspec
 
 from splitbrain.reports.failure import Failure, failure_of, failures_of, first_sign
+from splitbrain.reports.origin import Origin
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import clipped
 
@@ -24,18 +25,18 @@ class SecondFailures:
     """Is shown each repeat of a run, and remembers the first one with each failure."""
 
     def __init__(self) -> None:
-        self._runs: dict[str, tuple[Failure, RunResult]] = {}
+        self._runs: dict[Origin, tuple[Failure, RunResult]] = {}
 
     def see(self, repeat: RunResult) -> None:
         failure = first_sign(repeat)
         if failure is None:
             return
-        known = self._runs.get(failure.key)
+        known = self._runs.get(failure.origin)
         if may_lack_requests(repeat):
             record = msgspec.structs.replace(repeat.record, warnings=(CUT, *repeat.record.warnings))
-            self._runs.setdefault(failure.key, (failure, replace(repeat, record=record)))
+            self._runs.setdefault(failure.origin, (failure, replace(repeat, record=record)))
         elif known is None or may_lack_requests(known[1]):
-            self._runs[failure.key] = failure, repeat
+            self._runs[failure.origin] = failure, repeat
 
     def beside(self, first: RunResult) -> list[RunResult]:
         """The repeats with a failure that the first run lacks. They are kept in its directory, if it has one."""
@@ -44,7 +45,7 @@ class SecondFailures:
             return []
         for failure, repeat in self._runs.values():
             is_cut = bool(repeat.test.requests)  # It may lack the reads that tell a stale read from a lost write.
-            if not any(failure.resembles(each) if is_cut else failure.key == each.key for each in shown):
+            if not any(failure.is_related(each) if is_cut else failure.is_same(each) for each in shown):
                 shown.append(failure)
                 others.append(repeat)
         if first.directory is None:

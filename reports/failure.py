@@ -10,8 +10,10 @@ from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
+from . import legacy
 from .assertions import MAY_BE_LOST
-from .cause import alike, name_of
+from .cause import alike
+from .origin import CRASH, LIVENESS, Origin
 from .record import Crash, Finding, RunRecord
 from .story.suspects import named_operations
 
@@ -43,22 +45,31 @@ class Graded(Protocol):
 class Failure:
     """One thing that was wrong in a run.
 
-    `finder` is a checker, an invariant, a check, `crash` or `liveness`. `anomaly` is the name of a wrong answer, or the
-    error of a crash. `time` is when the failure showed (nanoseconds). `cause` is its sentence without the details that
-    differ from run to run. `source` is its record; lost liveness has none.
+    `name` is what all outputs call it, such as `stale read` or `crash: SIGSEGV`. `time` is when it showed
+    (nanoseconds). `source` is its record; lost liveness has none. `cause` is its message without details. Users'
+    `known` patterns and old campaign histories are matched against that text, and nothing else may depend on it.
     """
 
     kind: FailureKind
-    finder: str
+    origin: Origin
+    name: str
     time: int
     cause: str
-    anomaly: str = ""
     source: Verdict | Crash | Finding | None = None
     evidence: Evidence | None = None
+    anomaly: str = ""
+    operation: str = ""
+    """The kind of operation whose response showed the anomaly, such as `get`."""
+
+    @property
+    def finder(self) -> str:
+        return self.origin.finder
 
     @property
     def key(self) -> str:
-        """Its name, such as `linearizable: lost write`. It has no sentence in it, so it can be stored and compared."""
+        """A short label for files, such as `linearizable: lost write`. Several origins may share one."""
+        if self.kind == "crash":
+            return self.name
         return f"{self.finder}: {self.anomaly}" if self.anomaly else self.finder
 
     @property
@@ -66,27 +77,31 @@ class Failure:
         """The operations that show a wrong answer."""
         return () if self.evidence is None else self.evidence.operations
 
-    def is_like(self, other: "Failure | None") -> bool:
-        """Whether the failure of a repeat may stand for this one.
+    def is_same(self, other: "Failure | None") -> bool:
+        """Whether the other failure is this bug, so that its run may replace this one.
 
-        An invariant or a check can fail for several reasons, which only its sentences tell apart. For example, a check
-        also fails if so little is left of a test that it finds no order at all.
+        A check reports only its name and its output, so half of the output's words must match too. For example, a
+        check of orders also fails once a test is so small that it has no orders.
         """
-        if other is None or other.key != self.key:
+        if other is None or other.origin != self.origin:
             return False
-        if self.kind == "check":
-            return 2 * len(other._words & self._words) >= len(other._words)
-        return bool(self.anomaly) or other.cause == self.cause
+        return self.kind != "check" or 2 * len(other._words & self._words) >= len(other._words)
 
-    def resembles(self, other: "Failure | None") -> bool:
-        """Whether the failures are the same, as far as runs with different requests can show that."""
-        if other is None or other.finder != self.finder:
+    def is_related(self, other: "Failure | None", *, in_race: bool = False) -> bool:
+        """Whether this bug may show as the other failure in a run with different requests. Same failures are related.
+
+        Later reads decide between a stale read and a lost write. One race can produce any anomaly of a checker.
+        """
+        if other is None or (other.kind, other.finder) != (self.kind, self.finder):
             return False
-        return other.anomaly == self.anomaly or {other.anomaly, self.anomaly} <= {*MISSED_WRITES}
+        if self.kind == "answer":
+            return in_race or other.anomaly == self.anomaly or {other.anomaly, self.anomaly} <= {*MISSED_WRITES}
+        return self.kind == "liveness" or other.origin == self.origin
 
     @property
     def _words(self) -> set[str]:
-        return set(re.findall(r"\b[^\W\d]+\b", self.source.sentence)) if isinstance(self.source, Finding) else set()
+        output = self.source.reason or self.source.sentence if isinstance(self.source, Finding) else ""
+        return set(re.findall(r"\b[^\W\d]+\b", output))
 
 
 def failure_of(run: Graded) -> Failure | None:
@@ -105,19 +120,20 @@ def failures_of(run: Graded) -> Iterator[Failure]:
     liveness = record.liveness
     if liveness.promised and not liveness.met:
         time = record.ended_at if liveness.since is None else liveness.since
-        yield Failure("liveness", "liveness", time, f"liveness: {alike(_first(liveness.sentence))}")
+        words = alike(_first(liveness.sentence))
+        yield Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {words}")
 
 
 def inner_failures(crashes: Sequence[Crash], findings: Sequence[Finding]) -> Iterator[Failure]:
     """The failures that no history shows."""
     yield from (_of_crash(crash) for crash in crashes if not crash.excuse)
-    yield from map(_of_finding, sorted(findings, key=lambda each: each.time))
+    yield from (_of_finding(each) for each in sorted(findings, key=lambda each: each.time) if not each.is_ignored)
 
 
 def first_sign(run: Graded) -> Failure | None:
     """The crash or the broken invariant behind a wrong answer, if the run has one. Otherwise its failure.
 
-    A campaign groups runs by it, because one bug gives a wrong answer in some runs, and only its sign in others.
+    Runs are named and grouped by it, because one bug gives a wrong answer in some runs, and only its sign in others.
     """
     failure = failure_of(run)
     return failure and next(inner_failures(run.record.crashes, run.record.findings), failure)
@@ -126,7 +142,7 @@ def first_sign(run: Graded) -> Failure | None:
 def fails_alike(run: Graded, repeat: Graded) -> bool:
     """Whether the run has failed, and the repeat has the same failure."""
     failure = failure_of(run)
-    return failure is not None and failure.is_like(failure_of(repeat))
+    return failure is not None and failure.is_same(failure_of(repeat))
 
 
 def cause(run: Graded) -> str:
@@ -144,11 +160,17 @@ def cause(run: Graded) -> str:
 
 
 def cause_formerly(run: Graded) -> str:
-    """The cause with the less exact name that earlier versions gave to its anomaly; "" if they gave the same."""
+    """The cause that earlier versions gave to the run; "" if they gave the same.
+
+    They had less exact names for some anomalies, and also named runs after ignored invariants.
+    """
     sign = first_sign(run)
+    earliest = min(run.record.findings, key=lambda each: each.time, default=None)
+    if sign is not None and sign.kind != "crash" and earliest is not None and earliest.is_ignored:
+        return _of_finding(earliest).cause
     if sign is None or sign.evidence is None or not sign.evidence.formerly:
         return ""
-    return f"{sign.finder}: {sign.evidence.formerly}{_shown_by(sign.evidence)}"
+    return f"{sign.finder}: {sign.evidence.formerly}{_shown_by(sign.operation)}"
 
 
 def _of_answer(verdict: Verdict, run: Graded) -> Failure:
@@ -156,28 +178,40 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
     evidence: Evidence | None
     if verdict.evidence:
         evidence = verdict.evidence[0]
-        anomaly, words = evidence.anomaly, evidence.anomaly + _shown_by(evidence)
+        anomaly = reason = evidence.anomaly
+        operation = next((each.f for each in evidence.operations if each.index == evidence.culprit), "")
     else:
         evidence = next(named_operations([verdict], run.history), None)
         findings = verdict.details.get("findings")
         first = findings[0] if isinstance(findings, list) and findings else None
         anomaly = alike(str(first.get("anomaly", ""))) if isinstance(first, dict) else ""
-        words = anomaly or alike(_first(verdict.reason))
+        reason, operation = anomaly or alike(_first(verdict.reason)), ""
     answers = (each.completed or each.invoked for each in (evidence.operations if evidence else ()))
     time = max(answers, default=run.record.ended_at)
-    return Failure("answer", verdict.checker, time, f"{verdict.checker}: {words}", anomaly, verdict, evidence)
+    words = f"{verdict.checker}: {reason}{_shown_by(operation)}"
+    name = anomaly if operation else ": ".join(filter(None, (verdict.checker, _without_gaps(anomaly))))
+    return Failure("answer", Origin(verdict.checker, reason), name, time, words, verdict, evidence, anomaly, operation)
 
 
 def _of_crash(crash: Crash) -> Failure:
     words = f"crash: {alike(crash.sentence, (crash.node,))}"
-    error = name_of(words, ["crash"]).removeprefix("crash: ").rpartition("ended by itself")[2].lstrip(": ")
-    return Failure("crash", "crash", crash.time, words, error, crash)
+    origin = crash.origin or legacy.origin_of(words, crash.sentence)
+    name = ": ".join(filter(None, (CRASH, origin.error, _without_gaps(origin.reason))))
+    if origin.file and origin.function:
+        name += f" in {origin.function}"
+    return Failure("crash", origin, name, crash.time, words, crash)
 
 
 def _of_finding(finding: Finding) -> Failure:
-    is_named = finding.is_assertion or finding.is_check  # Their details differ from run to run.
-    words = finding.monitor if is_named else f"{finding.monitor}: {alike(finding.sentence, (finding.node,))}"
-    return Failure("check" if finding.is_check else "invariant", finding.monitor, finding.time, words, source=finding)
+    name = finding.monitor
+    if finding.is_assertion or finding.is_check:  # Their details differ from run to run.
+        return Failure("check" if finding.is_check else "invariant", Origin(name), name, finding.time, name, finding)
+    words = alike(finding.sentence, (finding.node,))
+    return Failure("invariant", Origin(name, finding.reason or words), name, finding.time, f"{name}: {words}", finding)
+
+
+def _without_gaps(text: str) -> str:
+    return " ".join(text.replace("…", "").split()).strip(": ")
 
 
 def _first(sentence: str) -> str:
@@ -185,5 +219,5 @@ def _first(sentence: str) -> str:
     return sentence.partition("; ")[0]
 
 
-def _shown_by(evidence: Evidence) -> str:
-    return next((f", of {each.f}" for each in evidence.operations if each.index == evidence.culprit), "")
+def _shown_by(operation: str) -> str:
+    return f", of {operation}" if operation else ""

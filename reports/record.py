@@ -9,6 +9,7 @@ import msgspec
 from splitbrain.nemesis.fault import Effect
 
 from .assertions import Assertion
+from .origin import Origin
 from .story.story import Story
 from .tested import Tested
 
@@ -39,6 +40,10 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     location: str = ""
     function: str = ""
     is_check: bool = False
+    reason: str = ""
+    """The `reason` of a `Broken`, or the error of a failed test program."""
+    is_ignored: bool = False
+    """Whether `--goal` ignores this invariant. It is recorded only because it helps to explain another failure."""
 
     @property
     def name(self) -> str:
@@ -64,6 +69,10 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
     time: int
     excuse: str = ""
     traceback: tuple[str, ...] = ()
+    origin: Origin | None = None
+    """None in runs that releases up to 0.7 stored."""
+    server: str = ""
+    """The server that did not start again, for a crash without a `node`."""
 
 
 class Liveness(msgspec.Struct, frozen=True, kw_only=True):
@@ -77,6 +86,8 @@ class Liveness(msgspec.Struct, frozen=True, kw_only=True):
     met: bool
     sentence: str
     since: int | None = None
+    reason: str = ""
+    """The `reason` of the origin, if a promise was not met."""
 
 
 class RunRecord(msgspec.Struct, frozen=True, kw_only=True):

@@ -13,7 +13,7 @@ from splitbrain.histories.operation import Operation
 
 from .clients import client_names
 from .explain import explanations
-from .failure import Graded, failure_of
+from .failure import Failure, Graded, failure_of, first_sign
 from .record import Crash, Finding, RunRecord
 from .words import answer, clipped, counted, either, keyed_request, name, plain
 
@@ -38,6 +38,8 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     allowed: tuple[str, ...] = ()
     evidence: tuple[str, ...] = ()
     crux: tuple[int, ...] = ()
+    name: str = ""
+    """The name of the run's failure in all outputs. A crash or an invariant behind a wrong response provides it."""
 
     @property
     def title(self) -> str:
@@ -66,9 +68,13 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 
 def violation_of(run: Graded) -> Violation | None:
     """The failure of the run in words; None unless the run is invalid or crashed."""
-    failure = failure_of(run)
-    if failure is None:
+    failure, sign = failure_of(run), first_sign(run)
+    if failure is None or sign is None:
         return None
+    return msgspec.structs.replace(_described(failure, run), name=sign.name)
+
+
+def _described(failure: Failure, run: Graded) -> Violation:
     match failure.source:
         case Verdict() as verdict if verdict.evidence:
             return _proven(verdict, run)

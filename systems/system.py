@@ -293,9 +293,13 @@ class Broken:
 
     The sentence is the title of the report. Say in plain words what happened, as in "the primary s1 answered before its
     backup had accepted the request".
+
+    `reason` is a short identifier such as `"early-reply"`. Failures with the same invariant and reason count as one
+    bug. The default is the sentence without its numbers, quoted values and parentheses.
     """
 
     sentence: str
+    reason: str = ""
 
 
 class Monitor(Protocol):

@@ -62,7 +62,7 @@ def weigh(result: RunResult, risk: Risk, run: Run) -> Weighed:
         return Weighed("failure", careful, careful)
     alone = run(risk.alone(result))
     failures_alone = _all_failures(alone)
-    if any(map(failure.resembles, failures_alone)):
+    if any(map(failure.is_related, failures_alone)):
         is_excused = risk.excuses_answers or failure.kind != "answer"
         return Weighed("excused" if is_excused else "unknown", alone, careful)
     if not failures_alone and not risk.may_be_limit(result, alone, run):

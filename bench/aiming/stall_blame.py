@@ -145,7 +145,7 @@ def _is_same_race(result: RunResult, repeat: RunResult) -> bool:
     first, failure = failure_of(result), failure_of(repeat)
     if first is None or failure is None:
         return False
-    return first.finder == failure.finder if first.kind == "answer" else first.resembles(failure)
+    return first.is_related(failure, in_race=True)
 
 
 def _is_in_window(result: RunResult) -> bool:

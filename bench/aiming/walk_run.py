@@ -64,7 +64,7 @@ class WalkRun(SearchRun):
         """A run without faults that fails as the walk did, if one with the usual sizes passes."""
         failure, calm = failure_of(self.result), _without_faults(test)
         proof = self._control(calm)
-        if failure is None or not any(map(failure.resembles, failures_of(proof))):
+        if failure is None or not any(map(failure.is_related, failures_of(proof))):
             return None
         return proof if self._repeat(with_usual(calm, dict(self.effort.sizes))).grade == "valid" else None
 

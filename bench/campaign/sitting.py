@@ -12,6 +12,7 @@ from msgspec import UNSET
 from msgspec.structs import asdict, replace
 
 from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.origin import Origin
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import counted, printable
 from splitbrain.support.interrupts import PRESSES
@@ -20,6 +21,7 @@ from ..directories.directory import place
 from ..second_failures import CUT
 from ..worlds.choice import kind_of_test
 from .counting.examples import Keeping, put_in_place, remove_others
+from .counting.symptom import Symptom
 from .remembering.night import Night
 from .remembering.repeats import RepeatJobs
 from .running.early_verdicts import EarlyVerdicts, early_sentence, is_certain
@@ -64,7 +66,7 @@ class Sitting:
         self._night = night
         self._early = early
         early.show = self._show_early
-        self._foretold: set[tuple[str, str, bool]] = set()
+        self._foretold: set[tuple[str, Origin | None, bool]] = set()
         self._plan = night.plan
         self._store = store
         self._tally = tally = night.tally
@@ -165,14 +167,15 @@ class Sitting:
 
     def _show_early(self, row: Row) -> None:
         """The repeats of a failed aimed run can take minutes, so its failure is shown before them."""
-        failure = row.system, row.key, is_certain(row)
+        failure = row.system, row.origin, is_certain(row)
         if row.plan and row.number >= 0 and not self._is_counted(row) and failure not in self._foretold:
             self._foretold.add(failure)
             self._screen.announce(f"{self._tally.name_of(row.system)}: {early_sentence(row)}")
 
     def _is_counted(self, row: Row) -> bool:
         """Whether the campaign has a cause with this failure."""
-        return any((each.system, each.key) == (row.system, row.key) for each in self._tally.groups)
+        failure = row.system, Symptom.of(row).origin
+        return any((each.system, each.origin) == failure for each, _ in self._tally.groups)
 
     def _count_unfinished(self) -> None:
         """Count the failures of the tests that Ctrl-C has given up."""
@@ -204,7 +207,7 @@ class Sitting:
         groups = self._tally.groups.values()
         is_known = any(group.known for group in groups if example in (each.number for each in group.examples))
         for row in repeats:
-            failure = row.system, row.key, True
+            failure = row.system, row.origin, True
             if not row.found_by or self._is_counted(row):
                 continue
             doubt = f" ({CUT})" if CUT in row.run_warnings else ""

@@ -7,6 +7,8 @@ from typing import TypeVar
 
 import msgspec
 
+from splitbrain.reports import legacy
+
 from ..exits import of_grade
 from .names import RESULTS, SMALLEST, TEST
 
@@ -29,6 +31,8 @@ class KeptRun:
     options: tuple[tuple[str, str], ...] = ()
     operations: int = 0
     name: str = ""
+    failure: str = ""
+    """The name of the failure; "" if the run has not failed."""
 
     @property
     def exit_code(self) -> int:
@@ -50,7 +54,10 @@ def kept_run(directory: Path) -> KeptRun | None:
     test, record, violation = recorded.test, results.record, results.violation.sentence if results.violation else ""
     judged = (record.grade, record.sentence, results.cause, violation)
     name = dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})")
-    return KeptRun(directory, ended, test.system, test.seed, *judged, test.bug, test.options, results.operations, name)
+    failure = (results.violation.name or legacy.name_of_run(results.cause)) if results.violation else ""
+    return KeptRun(
+        directory, ended, test.system, test.seed, *judged, test.bug, test.options, results.operations, name, failure
+    )
 
 
 class _Test(msgspec.Struct):
@@ -72,6 +79,7 @@ class _Record(msgspec.Struct):
 
 class _Violation(msgspec.Struct):
     sentence: str
+    name: str = ""
 
 
 class _Results(msgspec.Struct):

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 
+from splitbrain.reports.cause import alike
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..definition.generators import DONE, Context, Request, Step, Update, Wait, soonest
@@ -62,6 +63,12 @@ class Probes:
         """A sentence for each kind of operation that was not ok within `bound` of its first try, with the clients whose
         it was and what they said last, if they were refused."""
         return tuple(self._sentence(f, why, sorted(threads)) for (f, why), threads in self._missed.items())
+
+    @property
+    def reason(self) -> str:
+        """The operation of the first missed probe, and the error with which the system refused it."""
+        f, refusal = next(iter(self._missed))
+        return f + alike(refusal)
 
     @property
     def commonest_error(self) -> str:
@@ -123,8 +130,8 @@ class Probes:
 
     def _sentence(self, f: str, why: str, threads: Sequence[int]) -> str:
         first, *others = (f"c{thread}" for thread in threads)
-        alike = f" (nor for {', '.join(others)})" if others else ""
-        return f"client {first}: no {f} was ok within {self._bound / SECOND:g} s{why}{alike}"
+        also = f" (nor for {', '.join(others)})" if others else ""
+        return f"client {first}: no {f} was ok within {self._bound / SECOND:g} s{why}{also}"
 
     def _give_up(self, thread: int) -> None:
         del self._left[thread][0]

@@ -43,7 +43,7 @@ def record_of(
     objection = objection_to(measured)
     of_world = played.world.objection
     findings = _counted_findings(measured, judged)
-    passed_over = [each for each in summary.findings if each not in findings]
+    passed_over = [each for each in summary.findings if _is_ignored(each, measured) and not _has_violation(judged)]
     warnings = (*(f"{EXCUSED}{each.title}, which --goal {test.goal} does not count" for each in passed_over), *warnings)
     observed = Observed(findings, summary.liveness, summary.crashes, objection, of_world, interrupted)
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
@@ -124,11 +124,16 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
 
 def _counted_findings(measured: Measurement, judged: Verdicts) -> tuple[Finding, ...]:
     """In a search for wrong answers, a monitor's finding counts only as the earlier sign of one."""
-    findings = measured.played.summary.findings
-    if measured.test.goal == "all" or any(verdict.validity is Validity.INVALID for verdict in judged.verdicts):
-        return findings
-    monitors = {monitor.name for monitor in measured.system.monitors}
-    return tuple(each for each in findings if each.monitor not in monitors)
+    findings = (replace(each, is_ignored=_is_ignored(each, measured)) for each in measured.played.summary.findings)
+    return tuple(each for each in findings if not each.is_ignored or _has_violation(judged))
+
+
+def _is_ignored(finding: Finding, measured: Measurement) -> bool:
+    return measured.test.goal != "all" and any(each.name == finding.monitor for each in measured.system.monitors)
+
+
+def _has_violation(judged: Verdicts) -> bool:
+    return any(verdict.validity is Validity.INVALID for verdict in judged.verdicts)
 
 
 def _passed(sentence: str, measured: Measurement, judged: Verdicts) -> str:

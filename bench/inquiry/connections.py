@@ -69,9 +69,9 @@ def _without_evidence(run: FailedRun, failure: Failure, faults: Sequence[Hit]) -
 def _before_crash(crash: Crash, faults: Sequence[Hit]) -> Iterator[Sentence]:
     """The last loss of a server before it failed, and its last kill.
 
-    If a server does not come back after the heal, the crash has no node, and its sentence begins with the server.
+    If a server does not come back after the heal, the crash has no node.
     """
-    server = crash.node or crash.sentence.partition(" ")[0]
+    server = crash.node or crash.server
     kills = [each for each in faults if each.family in KILLS and server in each.targets and each.start <= crash.time]
     if kills:
         yield from map(start_of, (*[each for each in kills if each.harms_files][-1:], kills[-1]))

@@ -64,7 +64,7 @@ class Trials:
         events, summary = varied(self._prepared, faults, noise, self._last + AFTER)
         if not self._wrong:
             failure = next(inner_failures(self._record.crashes, self._record.findings), None)
-            return failure is not None and any(map(failure.is_like, inner_failures(summary.crashes, summary.findings)))
+            return failure is not None and any(map(failure.is_same, inner_failures(summary.crashes, summary.findings)))
         history = History.from_events(_about(events, self._keys))
         if noise is None and self._culprit is not None and not _answers_again(history, self._culprit):
             return False

@@ -36,7 +36,14 @@ def _findings(played: Played) -> tuple[Finding, ...]:
         if (ended < first_fault or each.invoked >= recovered) and not _is_too_early(each, played):
             when = "before any fault" if ended < first_fault else "after the recovery"
             sentence = f"{when}, with $ID {each.input}: {each.error}"
-            finding = Finding(monitor=each.f, sentence=sentence, node=each.node or "", time=ended, is_check=True)
+            finding = Finding(
+                monitor=each.f,
+                sentence=sentence,
+                node=each.node or "",
+                time=ended,
+                is_check=True,
+                reason=each.error or "",
+            )
             findings.setdefault(each.f, finding)
     return tuple(each for each in findings.values() if each.monitor not in asserted)
 

@@ -58,7 +58,7 @@ def carry_on(
         if repeat.was_stopped:
             raise KeyboardInterrupt
         failure = failure_of(repeat)
-        if failure is not None and failure.kind == "answer" and sign.is_like(first_sign(repeat)):
+        if failure is not None and failure.kind == "answer" and sign.is_same(first_sign(repeat)):
             return repeat, (
                 f"In the recorded run, the invariant {sign.finder} broke and no answer was wrong. "
                 "Further faults have carried it on to this wrong answer."

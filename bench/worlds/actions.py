@@ -13,6 +13,7 @@ from splitbrain.nemesis.aiming.aimer import Aimer
 from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.aiming.staller import Staller
 from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.reports.origin import Origin
 
 
 class Invoke(Struct, frozen=True):
@@ -128,12 +129,15 @@ class Crashed(Struct, frozen=True):
     excuse: str = ""
     traceback: tuple[str, ...] = ()
     details: str = ""
+    origin: Origin | None = None
+    server: str = ""
 
 
 class InvariantBroken(Struct, frozen=True):
     monitor: str
     sentence: str
     node: str
+    reason: str = ""
 
 
 Report: TypeAlias = (

@@ -1,14 +1,19 @@
 """Describes a failure in the code of a system under test: what went wrong, and in which line."""
 
+import linecache
 import re
 import signal
 from collections.abc import Sequence
 from itertools import takewhile
 from pathlib import Path
+from traceback import walk_tb
+from types import FrameType
 
 from splitbrain.errors import ContractError
+from splitbrain.reports.cause import alike
+from splitbrain.reports.origin import CRASH, Origin, exit_name
 from splitbrain.reports.words import encodable
-from splitbrain.support.tracebacks import line_of
+from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames
 from splitbrain.support.units import SECOND
 
 from .actions import Crashed
@@ -31,11 +36,29 @@ _ASSERTION = re.compile(r"(?<!\S)\S+\.\w+:\d+:? .*(Assertion .* failed|' is not 
 """A failed assertion in C, from its file and line on, as glibc and Redis write it."""
 _FRAME = re.compile(r"\s|at |from |goroutine |#?\d+: |$")
 """How lines of a trace begin that only say where that was."""
+_GO_FRAME = re.compile(r"\S+\(.*\)|\[signal .*")
 
-_PLACE = re.compile(r'[ (\t/"]([^\s/"():]+\.\w+)(?:", line |:)(\d+)')
+_PLACE = re.compile(r'[ (\t/"]([^\s/"():]+\.\w+)(?:", line |:)(\d+)(?:, in (\S+))?')
 """How a line of a trace names a file and a line in it, in all of these languages."""
 _OTHERS = re.compile(r"node:|node_modules|site-packages|/lib/python|/src/runtime/|java\.base/|<anonymous>|<string>")
 """What is in a line of a trace that is not in the program's own code."""
+
+_SANITIZER = re.compile(r"(?<=SUMMARY: )\w+Sanitizer: .*")
+_LAST_WORDS = re.compile(r"\b(fatal|panic|critical|error|assert\w*|cannot|failed|corrupt\w*)\b.*", re.IGNORECASE)
+"""An error in a program's own format. It counts only in the last line of the log."""
+_PATH = re.compile(r"\S*/\S*")
+_ADDRESS = re.compile(r"\d+(\.\d+){3}:\d+")
+_SUDDEN = ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGKILL", "SIGPIPE")
+"""Signals that leave a program no time to log. It has survived the errors in its log, unless an assertion failed."""
+
+
+class CrashError(ContractError):
+    """A crash whose origin no traceback shows. `server` is the server that did not start, if any."""
+
+    def __init__(self, sentence: str, origin: Origin | None = None, server: str = "") -> None:
+        super().__init__(sentence)
+        self.origin = origin
+        self.server = server
 
 
 class NodeError(ContractError):
@@ -118,29 +141,41 @@ def _text_of(log: Path, since: int) -> str | None:
 
 def _named(lines: Sequence[str]) -> str:
     """The last line that names an error, and where in the program that was; "" if there is none."""
-    named = [number for number, line in enumerate(lines) if _CAUSE.match(line) or _ASSERTION.search(line)]
-    if not named:
+    number = _last_error(lines)
+    if number is None:
         return ""
-    cause = lines[named[-1]].strip()
-    if assertion := _ASSERTION.search(cause):
-        cause = assertion[0]  # Its time stamp would make equal crashes look different.
-    if cause.endswith(":") and len(lines) > named[-1] + 1:  # Rust says what it was on the next line
-        cause += f" {lines[named[-1] + 1].strip()}"
-    return cause[:TAIL] + _place(lines, named[-1])
+    place = None if _PLACE.search(f" {lines[number]}") else _place(lines, number)
+    return _error_at(lines, number) + (f" ({place[1]}:{place[2]})" if place else "")
 
 
-def _place(lines: Sequence[str], cause: int) -> str:
-    """Where in the program that was, as in ` (store.py:42)`; "" if the line with the cause says it itself.
+def _last_error(lines: Sequence[str]) -> int | None:
+    named = (number for number, line in enumerate(lines) if _CAUSE.match(line) or _failed_assertion(line))
+    return max(named, default=None)
 
-    Python says so before that line, others do after it.
-    """
-    if _PLACE.search(f" {lines[cause]}"):
-        return ""
+
+def _failed_assertion(line: str) -> str:
+    """The failed assertion or sanitizer report in a line, without the time stamp before it; "" if there is none."""
+    found = _ASSERTION.search(line) or _SANITIZER.search(line)
+    return found[0] if found else ""
+
+
+def _error_at(lines: Sequence[str], number: int) -> str:
+    cause = _failed_assertion(lines[number]) or lines[number].strip()
+    if cause.endswith(":") and len(lines) > number + 1:  # Rust says what it was on the next line
+        cause += f" {lines[number + 1].strip()}"
+    return cause[:TAIL]
+
+
+def _place(lines: Sequence[str], cause: int) -> re.Match[str] | None:
+    """The program's innermost frame in a trace. Python prints the trace before the error, other languages after it."""
     trace = [*takewhile(lambda line: not line.startswith("Traceback"), reversed(lines[:cause]))]
     if len(trace) == cause:
-        trace = [*takewhile(_FRAME.match, lines[cause + 1 :])]
-    places = (_PLACE.search(line) for line in trace if not _OTHERS.search(line))
-    return next((f" ({place[1]}:{place[2]})" for place in places if place), "")
+        trace = [*takewhile(_is_frame, lines[cause + 1 :])]
+    return next(filter(None, (_PLACE.search(line) for line in trace if not _OTHERS.search(line))), None)
+
+
+def _is_frame(line: str) -> bool:
+    return bool(_FRAME.match(line) or _GO_FRAME.fullmatch(line))
 
 
 def _alike(line: str) -> str:
@@ -152,10 +187,65 @@ def crash_of(error: BaseException) -> Crashed:
     """The report of an exception that has ended the run."""
     from .traceback_lines import traceback_lines  # A valid run does without it.
 
+    frames, origin = traceback_lines(error), origin_of(error)
     if isinstance(error, NodeError) and error.parts:
         where, details = error.parts
-        return Crashed(error.node, where, "", traceback_lines(error), _with_line(details, error))
-    return Crashed(error.node if isinstance(error, NodeError) else "", sentence_of(error), "", traceback_lines(error))
+        return Crashed(error.node, where, "", frames, _with_line(details, error), origin)
+    node = error.node if isinstance(error, NodeError) else ""
+    server = error.server if isinstance(error, CrashError) else ""
+    return Crashed(node, sentence_of(error), "", frames, origin=origin, server=server)
+
+
+def origin_of(error: BaseException) -> Origin:
+    """The class of an exception, and the innermost frame in the system's own code.
+
+    Without such a frame, the function of Splitbrain that raised the exception tells contract violations apart.
+    """
+    first = first_cause(error)
+    for each in (error, first):
+        if isinstance(each, CrashError) and each.origin is not None:
+            return each.origin
+    name, frames = type(first).__name__, own_frames(error)
+    if not frames:
+        raisers = [frame.f_code.co_name for frame, _ in walk_tb(first.__traceback__)]
+        return Origin(CRASH, error=name, function=raisers[-1] if raisers else "")
+    while len(frames) > 1 and _raises_for_caller(frames[-1][0], first):
+        frames.pop()
+    frame, line = frames[-1]
+    statement = linecache.getline(frame.f_code.co_filename, line).strip()
+    function = frame.f_code.co_qualname
+    return Origin(CRASH, error=name, file=encodable(file_of(frame)), function=function, line=line, statement=statement)
+
+
+def _raises_for_caller(frame: FrameType, error: BaseException) -> bool:
+    """Whether a function was passed the error's message, like `require(condition, "the log has a gap")`.
+
+    Such a helper raises for many different bugs. A single word is more likely a key than a message.
+    """
+    arguments = (frame.f_locals.get(name) for name in frame.f_code.co_varnames[: frame.f_code.co_argcount])
+    messages = [each for each in arguments if isinstance(each, str) and " " in each]
+    return not isinstance(error, KeyError) and any(each in str(error) for each in messages)
+
+
+def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
+    """The signal or exit code of a process, and the error in its log. Other lines of the log never count."""
+    status = "closed output" if code is None else exit_name(code)
+    lines = _end_of(log, since) or []
+    number = _last_error(lines)
+    if status in _SUDDEN and (number is None or not _failed_assertion(lines[number])):
+        return Origin(CRASH, error=status)
+    if number is None:
+        last_words = _LAST_WORDS.search(lines[-1]) if lines else None
+        return Origin(CRASH, _without_values(last_words[0]) if last_words else "", status)
+    error = _error_at(lines, number)
+    place = _PLACE.search(f" {_ADDRESS.sub('', error)}") or _place(lines, number)
+    if place is None:
+        return Origin(CRASH, _without_values(error), status)
+    return Origin(CRASH, _without_values(error), status, file=place[1], function=place[3] or "", line=int(place[2]))
+
+
+def _without_values(error: str) -> str:
+    return alike(_PATH.sub("…", error))
 
 
 def sentence_of(error: BaseException) -> str:

@@ -1,5 +1,6 @@
 """Tells the code of a system from that of libraries and the bench, and finds its lines in a traceback."""
 
+import os
 import re
 import sysconfig
 import traceback
@@ -7,9 +8,15 @@ from functools import cache
 from pathlib import Path, PurePath
 from types import FrameType
 
-_PACKAGE = str(Path(__file__).parents[1])
-_BENCH = str(Path(_PACKAGE, "bench"))
-_SYSTEMS = str(Path(_PACKAGE, "systems"))
+
+def _folder_of(layer: str) -> str:
+    """In a checkout without symbolic links, the layers are beside the package instead of inside it."""
+    package = Path(__file__).parents[1]
+    return str(package / layer if (package / layer).is_dir() else package.parent / layer) + os.sep
+
+
+_BENCH, _SYSTEMS, *_OTHER_LAYERS = map(_folder_of, ("bench", "systems", "histories", "checkers", "nemesis", "reports"))
+_PACKAGE = (str(Path(__file__).parents[1]) + os.sep, _BENCH, _SYSTEMS, *_OTHER_LAYERS)
 _CONTRACT = (
     "node.py", "system.py", "storage.py", "file_log.py", "file_tree.py", "codec.py", "random_streams.py", "database.py",
     "services", "external/declare.py",
@@ -27,7 +34,7 @@ def line_of(error: BaseException) -> str:
 
     Of several it is the last outside of libraries and the bench, which is where its author looks first.
     """
-    first = _first_cause(error)
+    first = first_cause(error)
     frames = [
         frame for frame in traceback.extract_tb(first.__traceback__) if not frame.filename.startswith((_BENCH, "<"))
     ]
@@ -45,7 +52,7 @@ def is_mistake(error: BaseException) -> bool:
 
 def own_frames(error: BaseException) -> list[tuple[FrameType, int]]:
     """The frames of a system's own code with their lines, in the traceback of the error that caused this one."""
-    frames = traceback.walk_tb(_first_cause(error).__traceback__)
+    frames = traceback.walk_tb(first_cause(error).__traceback__)
     return [(frame, line) for frame, line in frames if is_own(frame.f_code.co_filename)]
 
 
@@ -55,7 +62,7 @@ def is_own(filename: str) -> bool:
     if filename.startswith(_SYSTEMS):
         path = PurePath(filename).relative_to(_SYSTEMS)
         return not any(path.is_relative_to(part) for part in _CONTRACT)
-    return not filename.startswith(("<", _PACKAGE, *_LIBRARIES)) and not re.search("(site|dist)-packages", filename)
+    return not filename.startswith(("<", *_PACKAGE, *_LIBRARIES)) and not re.search("(site|dist)-packages", filename)
 
 
 def file_of(frame: FrameType) -> str:
@@ -69,7 +76,8 @@ def _file(filename: str, module: str) -> str:
     return "/".join(PurePath(filename).parts[-depth:])
 
 
-def _first_cause(error: BaseException) -> BaseException:
+def first_cause(error: BaseException) -> BaseException:
+    """The exception at the start of a chain of `raise … from`."""
     first, seen = error, {id(error)}
     while first.__cause__ is not None and id(first.__cause__) not in seen:  # `raise error from error` is a circle
         first = first.__cause__

@@ -30,11 +30,13 @@ class NeverOlder:
         for key, stamp in before.items():
             if key not in now:
                 return Broken(
-                    f"{node_id} has forgotten the key {key!r}, which had the stamp {stamp.count}/{stamp.node}"
+                    f"{node_id} has forgotten the key {key!r}, which had the stamp {stamp.count}/{stamp.node}",
+                    "key-forgotten",
                 )
             if _later(stamp, now[key]):
                 return Broken(
-                    f"{node_id} went back to an older value of {key!r}: stamp {now[key].count} after {stamp.count}"
+                    f"{node_id} went back to an older value of {key!r}: stamp {now[key].count} after {stamp.count}",
+                    "older-value",
                 )
         return state if now == state.get(node_id) else {**state, node_id: now}
 
@@ -51,7 +53,10 @@ class Complete:
         for entry in node.data.values():
             for seen in entry.depends:
                 if _later(seen.stamp, node.stamp(seen.key)):
-                    return Broken(f"{node_id} shows {entry.key!r} without the write of {seen.key!r} that it depends on")
+                    return Broken(
+                        f"{node_id} shows {entry.key!r} without the write of {seen.key!r} that it depends on",
+                        "missing-dependency",
+                    )
         return None
 
 
@@ -68,7 +73,9 @@ class SiblingsStay:
         before = frozenset() if event == "start" else state.get(node_id, frozenset())
         now = frozenset(node.values)
         for server, number in sorted(before - now):
-            return Broken(f"{node_id} has dropped a value that it must keep: write number {number} of {server}")
+            return Broken(
+                f"{node_id} has dropped a value that it must keep: write number {number} of {server}", "value-dropped"
+            )
         return state if now == state.get(node_id) else {**state, node_id: now}
 
 
@@ -95,7 +102,10 @@ class OneOrder:
                 both = stamps.keys() & others.keys()
                 if len(both) > 1 and len({_later(stamps[key], others[key]) for key in both}) > 1:
                     key = next(key for key in stamps if key in both)
-                    return Broken(f"transactions {name} and {other} are ordered differently on {key!r} and another key")
+                    return Broken(
+                        f"transactions {name} and {other} are ordered differently on {key!r} and another key",
+                        "order-differs",
+                    )
         state.update(new)
         return state
 

@@ -27,7 +27,9 @@ class InOrder:
             return table
         for client, number in table.items():
             if number < state.get(client, -1):
-                return Broken(f"request {number} of {client} was carried out after request {state[client]}")
+                return Broken(
+                    f"request {number} of {client} was carried out after request {state[client]}", "out-of-order"
+                )
         return table
 
 

@@ -20,7 +20,7 @@ class CountsUp:
             return state
         assert isinstance(state, int)
         if isinstance(event, Write) and node.count not in (state, state + 1):
-            return Broken(f"the count went from {state} to {node.count}, but it may only grow by one")
+            return Broken(f"the count went from {state} to {node.count}, but it may only grow by one", "count-skipped")
         return node.count
 
 

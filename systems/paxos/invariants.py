@@ -42,9 +42,15 @@ class PromisesKept:
         replica, known = node.replica, state.get(node_id)
         if known is not None and replica.durable:
             if replica.promised < known.ballot:
-                return Broken(f"the promise of {node_id} fell from {shown(known.ballot)} to {shown(replica.promised)}")
+                return Broken(
+                    f"the promise of {node_id} fell from {shown(known.ballot)} to {shown(replica.promised)}",
+                    "promise-lowered",
+                )
             if type(event) is Accept and event.ballot < known.ballot and self.has_voted(event, known, replica):
-                return Broken(f"{node_id} votes in {shown(event.ballot)}, but has promised {shown(known.ballot)}")
+                return Broken(
+                    f"{node_id} votes in {shown(event.ballot)}, but has promised {shown(known.ballot)}",
+                    "vote-below-promise",
+                )
         if type(event) is Promise:
             for name, promise in replica.promises.items():
                 if name != node_id and (name not in state or state[name].ballot < promise.ballot):
@@ -84,9 +90,9 @@ class BallotsUnique:
         elif ballot.node == node_id:
             user = (node_id, state.starts[node_id])
             if state.users.setdefault(ballot, user) != user:
-                return Broken(f"{node_id} uses {shown(ballot)}, which it used before its last restart")
+                return Broken(f"{node_id} uses {shown(ballot)}, which it used before its last restart", "ballot-reused")
         if replica.leading and ballot in state.given_up:
-            return Broken(f"{node_id} leads again in {shown(ballot)}, after it had given up")
+            return Broken(f"{node_id} leads again in {shown(ballot)}, after it had given up", "ballot-resumed")
         if leads_in is not None and (not replica.leading or leads_in != ballot):
             state.given_up.add(state.leaders.pop(node_id))
         if replica.leading:
@@ -129,7 +135,8 @@ class ChosenByMajority:
                 return state
         votes = "; ".join(f"{', '.join(sorted(p.voters))} in {shown(ballot)}" for ballot, p in proposals.items())
         return Broken(
-            f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes or 'nobody voted'}"
+            f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes or 'nobody voted'}",
+            "no-majority",
         )
 
     @staticmethod
@@ -141,7 +148,7 @@ class ChosenByMajority:
             known = Proposal(accept.command, {ballot.node})
         elif known.command != accept.command:
             both = f"{command_in_words(known.command)} and {command_in_words(accept.command)}"
-            return Broken(f"{shown(ballot)} proposes {both} in slot {slot}")
+            return Broken(f"{shown(ballot)} proposes {both} in slot {slot}", "two-proposals")
         vote = replica.votes.get(slot)
         if vote is None or vote.ballot != ballot or node_id in known.voters:
             return state
@@ -182,7 +189,9 @@ class OneValue:
             return state
         if now < before:
             if event != "start":
-                return Broken(f"{node_id} had executed slots up to {before}, and is back at slot {now}")
+                return Broken(
+                    f"{node_id} had executed slots up to {before}, and is back at slot {now}", "execution-regressed"
+                )
             state.upto[node_id] = now
             return state
         commands = state.commands
@@ -196,10 +205,14 @@ class OneValue:
             if commands.setdefault(slot, command) != command:
                 others = (name for name, upto in state.upto.items() if name != node_id and upto >= slot)
                 earlier = f"{next(others, 'another replica')} executed {command_in_words(commands[slot])}"
-                return Broken(f"in slot {slot}, {node_id} executes {command_in_words(command)}, but {earlier}")
+                return Broken(
+                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, but {earlier}",
+                    "conflicting-command",
+                )
             if isinstance(command, tuple) and command[1] not in state.requested:
                 return Broken(
-                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, which no client requested"
+                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, which no client requested",
+                    "unrequested-command",
                 )
         state.upto[node_id] = now
         return state
@@ -223,14 +236,20 @@ class ClearedLast:
         replica = node.replica
         executed, known = replica.executed, state.executed.get(node_id, 0)
         if event == "start" and replica.durable and executed < state.upto:
-            return Broken(f"{node_id} starts at slot {executed}, but slots up to {state.upto} were cleared")
+            return Broken(
+                f"{node_id} starts at slot {executed}, but slots up to {state.upto} were cleared",
+                "start-in-cleared-slots",
+            )
         if executed > known or (replica.durable and executed < known):  # a lost disk had it once
             state.executed[node_id] = executed
         if type(event) is Heartbeat and event.cleared > state.upto:
             for peer in replica.peers:
                 saved = state.executed.get(peer, 0)
                 if saved < event.cleared:
-                    return Broken(f"slots up to {event.cleared} are cleared, but {peer} has saved only {saved} slots")
+                    return Broken(
+                        f"slots up to {event.cleared} are cleared, but {peer} has saved only {saved} slots",
+                        "cleared-too-early",
+                    )
             state.upto = event.cleared
         return state
 
@@ -258,7 +277,9 @@ class SameState:
         if known == (store.data, store.replies):
             return state
         what = difference(store, *known)
-        return Broken(f"after slot {slot}, {node_id} and another replica have different states: {what}")
+        return Broken(
+            f"after slot {slot}, {node_id} and another replica have different states: {what}", "states-differ"
+        )
 
 
 MONITORS: tuple[Monitor, ...] = (

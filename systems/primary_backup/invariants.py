@@ -106,7 +106,8 @@ class OnePrimary:
             if older[1].number == newer[1].number or older[1].backup is None:
                 return Broken(
                     f"{newer[0]} serves as primary of {described(newer[1])} "
-                    f"while {older[0]} serves as primary of {described(older[1])}"
+                    f"while {older[0]} serves as primary of {described(older[1])}",
+                    "two-primaries",
                 )
         return {**claims, node_id: claim}
 
@@ -173,7 +174,8 @@ class BackupEqual:
         what = min(what for what in {*mine, *followed} if mine.get(what) != followed.get(what))
         return Broken(
             f"at sequence number {node.sequence} of {described(node.view)}, {what} is {mine.get(what, 'missing')} "
-            f"at the primary {node_id} and {followed.get(what, 'missing')} at its backup {state.backup}"
+            f"at the primary {node_id} and {followed.get(what, 'missing')} at its backup {state.backup}",
+            "states-differ",
         )
 
 

@@ -73,10 +73,14 @@ class OneOwner:
         for shard in sorted(now.serving):
             if configuration.owners[shard] != node.group:
                 owner = configuration.owners[shard]
-                return Broken(f"{node.group} serves shard {shard}, which {owner} owns in {shown(configuration)}")
+                return Broken(
+                    f"{node.group} serves shard {shard}, which {owner} owns in {shown(configuration)}", "not-the-owner"
+                )
             for other, its in state.items():
                 if other != node.group and shard in its.serving:
-                    return Broken(f"{other} (configuration {its.number}) and {node.group} both serve shard {shard}")
+                    return Broken(
+                        f"{other} (configuration {its.number}) and {node.group} both serve shard {shard}", "two-owners"
+                    )
         return {**state, node.group: now}
 
 
@@ -104,9 +108,14 @@ class InOrder:
         if now is known:
             return state
         if now.number not in (known.number, known.number + 1):
-            return Broken(f"{node.group} goes from configuration {known.number} to {now.number}")
+            return Broken(
+                f"{node.group} goes from configuration {known.number} to {now.number}", "configuration-skipped"
+            )
         if node.store.configuration not in state.history:
-            return Broken(f"{node.group} uses {shown(node.store.configuration)}, which the master never made")
+            return Broken(
+                f"{node.group} uses {shown(node.store.configuration)}, which the master never made",
+                "unknown-configuration",
+            )
         return replace(state, fronts={**state.fronts, node.group: now})
 
     @staticmethod
@@ -114,7 +123,10 @@ class InOrder:
         """The state after a server of the master has this history."""
         common = min(len(history), len(state.history))
         if history[common - 1] != state.history[common - 1]:
-            return Broken(f"{node_id} has {shown(history[common - 1])} instead of {shown(state.history[common - 1])}")
+            return Broken(
+                f"{node_id} has {shown(history[common - 1])} instead of {shown(state.history[common - 1])}",
+                "history-differs",
+            )
         return replace(state, history=history) if len(history) > common else state
 
 
@@ -177,10 +189,10 @@ class MovesWhole:
             given, arrived = state.contents.get((known.number, shard)), store.shards[shard].snapshot()
             where = f"shard {shard} is received by {node.group} for configuration {known.number}"
             if given is None:
-                return Broken(f"{where}, before its old owner has given it away")
+                return Broken(f"{where}, before its old owner has given it away", "taken-early")
             if given != arrived:
                 what = "values" if given[0] != arrived[0] else "last replies"
-                return Broken(f"{where} with other {what} than its old owner had")
+                return Broken(f"{where} with other {what} than its old owner had", "content-differs")
         contents = {**state.contents, **{move: store.leaving[move] for move in now.leaving - known.leaving}}
         return Given({**state.fronts, node.group: now}, contents)
 
@@ -218,7 +230,9 @@ class Deleted:
                 over.add(told)
             elif executed(node.replica) >= slot:
                 number, shard = told[1]
-                return Broken(f"{node.group} keeps shard {shard} after its handover in configuration {number}")
+                return Broken(
+                    f"{node.group} keeps shard {shard} after its handover in configuration {number}", "shard-kept"
+                )
         return {told: due for told, due in state.items() if told not in over} if over else state
 
 
@@ -250,7 +264,7 @@ class SameState:
             assert isinstance(store, tuple)
             parts = zip(node.store.part_names(), known, store, strict=False)
             what = next((name for name, theirs, ours in parts if theirs != ours), "states")
-            return Broken(f"after slot {slot}, {node_id} has other {what} than {other} had")
+            return Broken(f"after slot {slot}, {node_id} has other {what} than {other} had", "states-differ")
         state.seen[node_id] = slot
         return state
 

@@ -37,7 +37,9 @@ class OneDecision:
             known, other = state.outcomes.setdefault(name, (committed, node_id))
             if known != committed:
                 verb, before = ("commits", "aborted") if committed else ("aborts", "committed")
-                return Broken(f"{node_id} {verb} transaction {shown(name)}, which {other} has {before}")
+                return Broken(
+                    f"{node_id} {verb} transaction {shown(name)}, which {other} has {before}", "decisions-differ"
+                )
         state.seen[node_id] = node.ended[-1]
         return state
 
@@ -68,7 +70,10 @@ class AllPrepared:
         for name in sorted(store.decided.keys() - state.decided):
             for due in store.decided[name]:
                 if name not in state.prepared.get(due.group, frozenset()):
-                    return Broken(f"{group} commits transaction {shown(name)}, but {due.group} is not prepared for it")
+                    return Broken(
+                        f"{group} commits transaction {shown(name)}, but {due.group} is not prepared for it",
+                        "not-prepared",
+                    )
             state.decided.add(name)
         state.slots[group] = slot
         return state
@@ -93,13 +98,20 @@ class Locked:
             for key in keys:
                 if store.locks.get(key) != name:
                     return Broken(
-                        f"{node_id}: transaction {shown(name)} is still open, but does not hold the lock on {key}"
+                        f"{node_id}: transaction {shown(name)} is still open, but does not hold the lock on {key}",
+                        "lock-missing",
                     )
         for key, name in store.locks.items():
             if name not in holders:
-                return Broken(f"{node_id}: transaction {shown(name)} has ended, but still holds the lock on {key}")
+                return Broken(
+                    f"{node_id}: transaction {shown(name)} has ended, but still holds the lock on {key}",
+                    "lock-not-released",
+                )
             if shard_of(key) not in store.shards:
-                return Broken(f"{node_id}: transaction {shown(name)} holds the lock on {key}, whose shard has left")
+                return Broken(
+                    f"{node_id}: transaction {shown(name)} holds the lock on {key}, whose shard has left",
+                    "lock-on-moved-shard",
+                )
         return state
 
 

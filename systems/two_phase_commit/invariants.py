@@ -30,7 +30,10 @@ class OneDecision:
             if state.get(transaction, decision) != decision:
                 verb, other = ("committed", "aborted") if decision else ("aborted", "committed")
                 name = f"{transaction.epoch}.{transaction.number}"
-                return Broken(f"{node_id} has {verb} transaction {name}, but another participant has {other} it")
+                return Broken(
+                    f"{node_id} has {verb} transaction {name}, but another participant has {other} it",
+                    "decisions-differ",
+                )
         return {**state, **news} if news else state
 
 
@@ -56,7 +59,10 @@ class AllPrepared:
             for participant in participants:
                 if transaction not in prepared.get(participant, ()):
                     name = f"{transaction.epoch}.{transaction.number}"
-                    return Broken(f"transaction {name} is committed, although {participant} is not prepared for it")
+                    return Broken(
+                        f"transaction {name} is committed, although {participant} is not prepared for it",
+                        "not-prepared",
+                    )
         return prepared, decided | frozenset(node.deciding)
 
 

@@ -26,7 +26,9 @@ class OneByOne:
         if isinstance(event, Put):
             before, now = state.get(event.key), node.data.get(event.key)
             if before is not None and now is not None and now != before and now.version != before.version + 1:
-                return Broken(f"version {now.version} of {event.key!r} follows version {before.version}")
+                return Broken(
+                    f"version {now.version} of {event.key!r} follows version {before.version}", "version-skipped"
+                )
         return dict(node.data)
 
 

@@ -16,7 +16,7 @@ from splitbrain.bench.cli.run_output import brief as lines_of
 from splitbrain.bench.cli.terminal import rows
 from splitbrain.bench.directories.directory import find_run, read_results
 from splitbrain.bench.serving.index import RunIndex
-from splitbrain.reports.cause import title
+from splitbrain.reports.legacy import title
 from splitbrain.reports.summary import Line
 from splitbrain.reports.violation import Violation
 

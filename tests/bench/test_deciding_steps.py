@@ -168,7 +168,7 @@ def test_a_server_that_is_not_ready_after_the_heal_has_a_story() -> None:
     run = missed("n1", "n2")
     run.fault("kill", "n1", 1000, 2000)
     run.fault("kill", "n2", 3000, 4000)
-    crash = Crash(node="", sentence="n1 was not ready within 5 s", time=9000 * MS)
+    crash = Crash(node="", server="n1", sentence="n1 was not ready within 5 s", time=9000 * MS)
     steps = run.told(grade="crashed", crashes=(crash,))[:-1]
     assert steps == ["n1 is killed", "n1 starts again", "n1 does not become ready"]
 

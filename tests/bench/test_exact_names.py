@@ -8,7 +8,8 @@ import pytest
 from msgspec.structs import replace
 from samples.handmade import MS, Step, build, record
 
-from splitbrain.bench.campaign.counting.tally import Symptom, Tally
+from splitbrain.bench.campaign.counting.symptom import Symptom
+from splitbrain.bench.campaign.counting.tally import Tally
 from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.judging.lost_writes import of_single_server, without_later_reads
 from splitbrain.bench.judging.stages import Verdicts
@@ -205,7 +206,7 @@ def test_a_known_cause_matches_the_runs_that_had_its_name_and_no_others(known: s
         run = JudgedRun(record(findings=()), history, verdicts)
         assert cause(run) == "linearizable: lost write, of read"
         row = Row(number=0, system="store", workload="register", faults="power", seed=1, grade="invalid")
-        tally = Tally(known=[known], before={Symptom("store", None, "linearizable: stale read, of read")})
+        tally = Tally(known=[known], before=Symptom.of(replace(row, cause="linearizable: stale read, of read")).keys)
         group = tally.add(replace(row, cause=cause(run), formerly=cause_formerly(run), found_by=("linearizable",)))
         assert group is not None
         return tally.failures, group.new

@@ -7,12 +7,13 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from splitbrain.nemesis.family import FAMILIES, Family
-from splitbrain.reports.cause import finder_of
+from splitbrain.reports.origin import CRASH, LIVENESS, Origin
 
 from ..running.row import Row
 from .explanation import Explanation, explanation_of
 from .statuses import Status
-from .tally import Group, KindOfTest, Symptom, Tally
+from .symptom import Symptom
+from .tally import Group, KindOfTest, Tally
 
 NETWORK: Final = {"partition", "pause", "messages", "old-messages", "packets", "links", "cpu", "clients"}
 """Faults that only lose, delay or repeat messages, by the first word of their family."""
@@ -151,13 +152,12 @@ def belongs_to(part: Part, others: Sequence[Part]) -> bool:
     return _end_alike(part, others[0])
 
 
-def anomaly_of(group: Group) -> str | None:
-    """The name of the group, unless that is only the name of a check: each of its sentences may mean another bug."""
-    return None if group.name == _finder(group) != "liveness" else group.name
-
-
-def _finder(group: Group) -> str:
-    return finder_of(group.symptom.cause, group.examples[0].found_by)
+def anomaly_of(group: Group) -> Origin:
+    """Equal for groups that differ only in the operation that shows the failure, such as `get` or `cas`."""
+    origin = group.symptom.origin
+    if not group.failed:
+        return Origin(origin.finder, group.name)
+    return Origin(LIVENESS) if origin.finder == LIVENESS else origin
 
 
 def _must_agree(group: Group) -> tuple[object, ...]:
@@ -175,16 +175,17 @@ def _end_alike(one: Part, other: Part) -> bool:
         return False
     if _kinds(first.needs) != _kinds(second.needs) or first.calls != second.calls:
         return False
-    finders = {_finder(one.group), _finder(other.group)}
-    if not first.calls or "crash" in finders:
+    finders = {one.group.symptom.origin.finder, other.group.symptom.origin.finder}
+    if not first.calls or CRASH in finders:
         return _show_same_anomaly(one, other)
-    return len(finders) == 1 or (first.finding is not None and second.finding is not None)
+    break_invariants = first.finding is not None and second.finding is not None
+    if break_invariants and one.group.new != other.group.new:
+        return False  # Invariants often break in the same handler, where a new bug must not hide behind an old one.
+    return len(finders) == 1 or break_invariants
 
 
 def _show_same_anomaly(one: Part, other: Part) -> bool:
-    """Whether they differ only in the operation that shows the anomaly, such as a read or a compare-and-set."""
-    anomaly = anomaly_of(one.group)
-    return anomaly is not None and anomaly == anomaly_of(other.group)
+    return anomaly_of(one.group) == anomaly_of(other.group)
 
 
 def _kinds(families: Iterable[Family]) -> set[str]:

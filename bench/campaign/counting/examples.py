@@ -62,7 +62,7 @@ class Keeping:
             anomaly = (
                 group.symptom.system,
                 group.symptom.bug,
-                group.symptom.place or anomaly_of(group) or group.symptom.cause,
+                group.symptom.place or anomaly_of(group),
             )
             simplest, *rest = group.examples
             (repeated if anomaly in anomalies else first).extend(self._job(simplest, shrink=group.failed))

@@ -3,7 +3,8 @@
 from collections import defaultdict
 from pathlib import Path
 
-from ..counting.tally import Group, Symptom, Tally
+from ..counting.symptom import Symptom
+from ..counting.tally import Group, Tally
 from ..running.row import Repeat, Row
 from ..running.store import About, read_repeats, read_rows
 from .memory import Memory
@@ -21,9 +22,9 @@ class Night:
         self.started = 0.0
         self.tally = Tally(keep, self if before.nights else None, about.known, self.plan.variants, about.names)
 
-    def __contains__(self, symptom: object) -> bool:
-        """Whether it is the symptom of a cause that earlier campaigns have seen, and that is not gone."""
-        return any(symptom in watch.symptoms and watch.cause.status != "gone" for watch in self.watches)
+    def __contains__(self, key: object) -> bool:
+        """Whether it is a key of a cause that earlier campaigns have seen, and that is not gone."""
+        return any(key in watch.keys and watch.cause.status != "gone" for watch in self.watches)
 
     def add(self, row: Row) -> Group | None:
         """Count a test or a repeat. Returns its group, if it is the first in it."""

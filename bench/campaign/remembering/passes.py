@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from ..counting.tally import Symptom
+from ..counting.symptom import Symptom
 from .memory import Remembered, Sample, Seeds
 
 SIGNIFICANT: Final = 0.05

@@ -12,7 +12,8 @@ from ..counting.causes import Cause, causes_of
 from ..counting.examples import stored_at
 from ..counting.inconclusive import objection_to
 from ..counting.statuses import STATUSES, Status
-from ..counting.tally import Symptom, Tally
+from ..counting.symptom import Symptom
+from ..counting.tally import Tally
 from ..running.row import Repeat
 from .memory import NIGHTS, Memory, Remembered, Summary, headline, in_order
 from .next_memory import Remembering

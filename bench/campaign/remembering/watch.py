@@ -8,12 +8,13 @@ import msgspec
 from msgspec.structs import replace
 
 from splitbrain.errors import SplitbrainError
+from splitbrain.reports import legacy
 from splitbrain.systems import large_values
 from splitbrain.systems.running.names import is_cluster
 
 from ...definition.test import OPTIONS, Test, as_data
 from ...exits import INVALID
-from ..counting.tally import Symptom, is_known
+from ..counting.symptom import Symptom, is_known
 from ..running.job import Job
 from ..running.row import Repeat
 from ..running.store import About
@@ -32,38 +33,36 @@ MAY_DIFFER: Final = (
 class Watch:
     """A cause of earlier campaigns, during this one. `places` are those of the plan's tests of its system.
 
-    `symptoms` are those that count as this cause, and `repeats` are the repeats of its examples so far.
+    `keys` are those of the symptoms that count as this cause, and `repeats` are the repeats of its examples so far.
     """
 
     cause: Remembered
     about: About
     places: Sequence[int]
     known: bool
-    symptoms: set[Symptom] = field(default_factory=set)
+    keys: set[Hashable] = field(default_factory=set)
     repeats: list[Repeat] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        self.symptoms.update(key for example in self.cause.examples for key in self.symptom_of(example).keys)
+        self.keys.update(key for example in self.cause.examples for key in self.keys_of(example))
 
-    def symptom_of(self, example: Example) -> Symptom:
-        """The symptom that the example would have today."""
+    def keys_of(self, example: Example) -> set[Hashable]:
+        """The keys that the example would have today. Its text counts only if it was stored without an origin."""
         today = self.about.plan.tests[self.places[0]].test if self.places else self.cause
-        return Symptom(today.system, today.bug, example.cause, example.place, key=example.failure)
+        symptom = _symptom_of(example, today.system, today.bug)
+        return {symptom.key} if example.origin else symptom.keys
 
     def add(self, row: Repeat) -> None:
-        """Take a repeat, if it is one of this cause.
-
-        If an example breaks the same invariant or shows the same anomaly as before, only its sentence has changed.
-        """
+        """Take a repeat, if it is one of this cause. The rerun of an example shows which key the cause has today."""
         for example in self.cause.examples:
             if row.of == example.key:
                 self.repeats.append(row)
-                if row.repeats == "example" and row.exit_code == INVALID and row.name == example.name:
-                    self.symptoms.update(Symptom(row.system, row.bug, row.cause, row.place, key=row.key).keys)
+                if row.repeats == "example" and row.exit_code == INVALID and _is_reproduction(row, example):
+                    self.keys.add(Symptom.of(row).key)
 
     def has(self, symptom: Symptom) -> bool:
         """Whether the symptom counts as this cause."""
-        return not self.symptoms.isdisjoint(symptom.keys)
+        return not self.keys.isdisjoint(symptom.keys)
 
     def fails_again(self, example: Example) -> bool:
         """Whether the example was repeated, and had this cause."""
@@ -140,7 +139,7 @@ def watches(cause: Remembered, about: About) -> Iterator[Watch]:
     names = (cause.system, cause.system_name, system, about.names.get(system, system))
     parts: dict[bool, list[Example]] = {}
     for each in cause.examples:
-        known = is_known(Symptom(system, cause.bug, each.cause, formerly=each.formerly), each.name, names, about.known)
+        known = is_known(_symptom_of(each, system, cause.bug), each.name, names, about.known)
         parts.setdefault(known, []).append(each)
     for known, examples in parts.items():
         part = cause if len(parts) == 1 else replace(as_rarest(cause), examples=tuple(examples))
@@ -168,6 +167,26 @@ def aim_of(stored: Mapping[str, Any]) -> Mapping[str, Any]:
 def setting_of(test: Test) -> Hashable:
     """Tests with an equal setting look for the same failures."""
     return repr([getattr(test, name) for name in OPTIONS if name not in MAY_DIFFER])
+
+
+def _symptom_of(example: Example, system: str, bug: str | None) -> Symptom:
+    origin = example.origin or legacy.origin_of(example.cause, example.sentence)
+    return Symptom(system, bug, origin, place=example.place, cause=example.cause, formerly=example.formerly)
+
+
+def _is_reproduction(rerun: Repeat, example: Example) -> bool:
+    """Whether the rerun of an example has its failure, even at another crash point.
+
+    An edit can change the origin of a bug, for example by renaming a function or rewording an invariant's message.
+    The same test then still fails in the same nanosecond.
+    """
+    today, before = Symptom.of(rerun), _symptom_of(example, rerun.system, rerun.bug).origin
+    if today.origin.across_versions == before.across_versions:
+        return True
+    if example.origin is None:
+        return example.cause in today.wordings
+    is_same_kind = (today.origin.finder, today.origin.error) == (before.finder, before.error)
+    return is_same_kind and rerun.failed_at == example.failed_at
 
 
 def _with_planned_options(stored: Mapping[str, Any]) -> Mapping[str, Any]:

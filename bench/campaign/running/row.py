@@ -8,10 +8,11 @@ from msgspec.structs import replace
 from splitbrain.nemesis.aiming.site_kinds import kind_of
 from splitbrain.nemesis.aiming.stall_sites import STALL
 from splitbrain.nemesis.plan import Plan
+from splitbrain.reports import legacy
 from splitbrain.reports.assertions import Assertion
-from splitbrain.reports.cause import name_of
 from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import DOUBTED
+from splitbrain.reports.origin import Origin
 from splitbrain.reports.record import Grade
 from splitbrain.reports.sites import RunSites
 from splitbrain.reports.tested import Tested
@@ -95,6 +96,12 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     key: str = ""
     others: "tuple[Repeat, ...] | msgspec.UnsetType" = msgspec.UNSET
     effort: Effort | msgspec.UnsetType = msgspec.UNSET
+    origin: Origin | None = None
+    """None if the run has not failed, or a release up to 0.7 stored the row. Then the next three are empty too."""
+    failure: str = ""
+    failed_operation: str = ""
+    failed_at: int | None = None
+    """The `name`, `operation` and `time` of the `Failure`."""
 
     def as_run(self, planned: Test) -> Test:
         """The planned test with all that a search has chosen for this run."""
@@ -108,8 +115,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        """The invariant or the anomaly of its cause."""
-        return name_of(self.cause, self.found_by)
+        """The name of its failure, or the reason why it has no verdict."""
+        return self.failure or legacy.name_of(self.cause, self.found_by)
 
     @property
     def place(self) -> str:

@@ -19,6 +19,7 @@ from splitbrain.systems.database import Check
 from splitbrain.systems.running.names import is_compose_file
 
 from ..actions import Action, Completed, Invoke, Report
+from ..crash import CrashError, origin_of
 from ..kind import Setting
 from ..tracer.interceptor import Interceptor
 from .application_contract import CUT_SHORT, QUIET_FILE
@@ -54,7 +55,7 @@ class ApplicationWorld(ExternalWorld):
             self._workspace.path,
             lambda name: self._clock.spawn(self._servers[name].start),
         )
-        self._failed_start = ""
+        self._failed_start: CrashError | None = None
         self._has_served = False
         self._ends_with_checks = bool(setting.plan and setting.plan.outline.ends_with_checks)
         self._unfinished: dict[int, str] = {}
@@ -71,7 +72,7 @@ class ApplicationWorld(ExternalWorld):
         if self._failed_start:
             if self._reports:
                 return self._reports.take()
-            raise ContractError(self._failed_start)
+            raise self._failed_start
         reports = super().advance(until)
         for each in reports:
             if isinstance(each, Completed) and CUT_SHORT not in (each.error or ""):
@@ -86,7 +87,8 @@ class ApplicationWorld(ExternalWorld):
         except ContractError as error:
             if not self._first_start.units:
                 raise
-            self._failed_start = f"the start failed after a kill of {detail(self._first_start.units[-1])}: {error}"
+            sentence = f"the start failed after a kill of {detail(self._first_start.units[-1])}: {error}"
+            self._failed_start = CrashError(sentence, origin_of(error))
             self._clock.origin += self._clock.now
             self._require_start_without_kills()
         self._interceptor.interrupts = None

@@ -220,7 +220,8 @@ class Coordinator(Supervisor[Server]):
         except EndedError as error:
             if not self._begun or not self.injector.excuse(server.name):
                 raise
-            self._reports.append(Crashed(server.name, str(error), self.injector.exited(server.name)))
+            excuse = self.injector.exited(server.name)
+            self._reports.append(Crashed(server.name, str(error), excuse, origin=error.origin))
             self.wake()
 
     def _take_in(self, server: Server, said: Port | Reached | Became | State) -> None:

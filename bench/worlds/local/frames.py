@@ -6,6 +6,7 @@ The first frame is a `Boot` (boot.py). Clients run in the bench's own process, a
 import msgspec
 
 from splitbrain.nemesis.fault import Fault, Moment
+from splitbrain.reports.origin import Origin
 
 from ..processes.networks.wires import Place
 from .boot import Boot
@@ -122,6 +123,7 @@ class Failed(Frame, frozen=True):
 
     reason: str
     innocent: bool = False
+    origin: Origin | None = None
 
 
 ToNode = Meet | Cut | Disturb | Mend | Watch | Drift | Jump

@@ -23,7 +23,7 @@ from splitbrain.reports.words import printable
 from splitbrain.support.standard_output import keep_output
 
 from ...definition.catalogue import system as system_called
-from ..crash import sentence_of
+from ..crash import origin_of, sentence_of
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
 from ..nodes.links import chance
@@ -142,7 +142,7 @@ class NodeProcess:
         loop.default_exception_handler(context)
 
     def _failed(self, error: ContractError) -> NoReturn:
-        self._channel.send(Failed(sentence_of(error)))
+        self._channel.send(Failed(sentence_of(error), origin=origin_of(error)))
         sys.stdout.flush()
         os._exit(1)
 

@@ -10,7 +10,7 @@ import msgspec
 from splitbrain.errors import ContractError, WorldError
 from splitbrain.nemesis.family import Family
 
-from ..crash import ending, tail_of
+from ..crash import CrashError, ending, origin_of_exit, tail_of
 from ..processes.launch import PATIENCE
 from ..processes.networks.channel import Channel, ClosedError, GarbledError, LostError
 from ..processes.throttling import tree
@@ -21,7 +21,7 @@ from .machines import Process
 from .memory import Reader
 
 
-class EndedError(ContractError):
+class EndedError(CrashError):
     """A server's process has ended by itself."""
 
 
@@ -115,9 +115,10 @@ class Server:
             code = self._process.wait()
             if self._process.lost:
                 raise LostError(self._process.lost) from None
-            raise EndedError(f"{self.name} ended by itself, {ending(code)}: {tail_of(self._log)}") from None
+            sentence = f"{self.name} ended by itself, {ending(code)}: {tail_of(self._log)}"
+            raise EndedError(sentence, origin_of_exit(code, self._log), self.name) from None
         if isinstance(frame, Failed):
-            raise (WorldError if frame.innocent else ContractError)(frame.reason)
+            raise WorldError(frame.reason) if frame.innocent else CrashError(frame.reason, frame.origin)
         return frame
 
     def remember(self, state: State) -> None:

@@ -6,9 +6,10 @@ from typing import Any, Final
 
 import msgspec
 
-from splitbrain.errors import ContractError
+from splitbrain.reports.origin import CRASH, Origin
 from splitbrain.systems.node import Node as Contract
 
+from ..crash import CrashError
 from .requests import Body
 
 SHOWN: Final = 100
@@ -91,8 +92,9 @@ def parsed(line: bytes, node: str) -> Message:
     except msgspec.DecodeError as error:
         shown = line.decode(errors="backslashreplace")
         shown = shown if len(shown) <= SHOWN else shown[:SHOWN] + "…"
-        raise ContractError(
+        raise CrashError(
             f"{node} wrote a line to standard output that is not a message: {shown} ({error}); write logs to standard "
-            "error"
+            "error",
+            Origin(CRASH, error="invalid output"),
         ) from None
     return message

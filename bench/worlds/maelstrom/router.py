@@ -15,7 +15,7 @@ from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.nemesis.levers import Time
 
 from ..actions import Crashed, Heard, Reports
-from ..crash import cause_of, ending
+from ..crash import CrashError, cause_of, ending, origin_of_exit
 from ..nodes.links import Link, Parcel, log_uniform, pick
 from .clients import Answers, Client, clients_of
 from .flood import FloodLimit
@@ -225,7 +225,7 @@ class Router:
         served = node.ready
         excuse = self.injector.exited(node.name)
         ended = "closed its standard output" if code is None else f"ended by itself {ending(code)}"
-        said = cause_of(node.log)
+        said, origin = cause_of(node.log), origin_of_exit(code, node.log)
         if not served:
-            raise ContractError(f"{node.name} {ended} before it had answered {node.missing}: {said}")
-        self._reports.append(Crashed(node.name, f"{node.name} {ended}", excuse, details=f": {said}"))
+            raise CrashError(f"{node.name} {ended} before it had answered {node.missing}: {said}", origin, node.name)
+        self._reports.append(Crashed(node.name, f"{node.name} {ended}", excuse, details=f": {said}", origin=origin))

@@ -13,12 +13,15 @@ import msgspec
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
+from splitbrain.reports.cause import alike
+from splitbrain.reports.origin import CRASH, Origin
 from splitbrain.reports.words import encodable
 from splitbrain.systems.codec import check_value, handlers_of
 from splitbrain.systems.node import Context, Message, Node
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.storage import Disk, NodeStorage
 
+from ..crash import CrashError
 from .clock import Clock, WrongClock
 from .guard import check_code
 from .links import Link
@@ -33,8 +36,11 @@ Handler = Callable[..., None]
 Outputs = list[tuple[Any, ...]]
 
 
-class HandlerError(ContractError):
+class HandlerError(CrashError):
     """A handler has failed in another process. The text already names the node and the line."""
+
+    def __init__(self, sentence: str) -> None:
+        super().__init__(sentence, Origin(CRASH, alike(sentence)))
 
 
 class Fitting(partial[Node]):

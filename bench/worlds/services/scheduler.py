@@ -11,9 +11,10 @@ from math import ceil
 from random import Random
 from typing import Any, Final
 
-from splitbrain.errors import ContractError
+from splitbrain.reports.origin import CRASH, Origin
 from splitbrain.support.units import SECOND
 
+from ..crash import CrashError, origin_of
 from .loop import abandon, forget_loops
 from .machine.machine import BOOTED, Machine, PowerCut, here
 from .machine.refusal import line_of
@@ -242,8 +243,8 @@ class Scheduler:
         except PowerCut:
             return
         except SystemExit as error:
-            self._machine.fail(ContractError(f"the program called sys.exit({error.code!r})"))
+            self._machine.fail(CrashError(f"the program called sys.exit({error.code!r})", origin_of(error)))
         except KeyboardInterrupt:
             if not self._machine.signals.interrupted:
                 raise  # the user has pressed Ctrl-C
-            self._machine.fail(ContractError("the program ended itself with SIGINT"))
+            self._machine.fail(CrashError("the program ended itself with SIGINT", Origin(CRASH, error="SIGINT")))

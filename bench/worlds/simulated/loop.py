@@ -9,13 +9,14 @@ from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Moment
 from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.reports.origin import CRASH, Origin
 from splitbrain.support import native
 from splitbrain.systems.codec import Codec
 from splitbrain.systems.node import Message
 from splitbrain.systems.system import Monitor, Platform
 
 from ..actions import Completed, Reports
-from ..crash import NodeError, handler_error
+from ..crash import CrashError, NodeError, handler_error
 from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, NodeContext, Outputs
 from ..nodes.links import JITTER, STEPS, Link, NetworkProfile, log_uniform, pick
 from .livelock import Pace
@@ -380,7 +381,8 @@ class Loop:
             if kind == "timer"
             else f"{name} comes {pace}, now from {src}: do nodes answer each other without end?"
         )
-        raise ContractError(f"{where} at {time} ns keeps the run busy, so that time hardly passes: {what}")
+        origin = Origin(CRASH, error="livelock")
+        raise CrashError(f"{where} at {time} ns keeps the run busy, so that time hardly passes: {what}", origin)
 
     def _copied(self, host: Host, message: Message) -> Message:
         assert self.codec is not None
@@ -394,7 +396,8 @@ class Loop:
         if path not in host.parts:
             return ContractError(f"{src} sent a {name} to {host.name}, which has no nested node {path!r}")
         node = type(host.parts[path].instance).__qualname__
-        return ContractError(f"{src} sent a {name} to {host.name}, but {node} has no method on_{name}")
+        origin = Origin(CRASH, f"{node}.on_{name}", "missing handler")
+        return CrashError(f"{src} sent a {name} to {host.name}, but {node} has no method on_{name}", origin)
 
     def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
         """One line for the user; the traceback goes to the node's log."""

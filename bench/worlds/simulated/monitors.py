@@ -52,7 +52,7 @@ class Monitors:
         if isinstance(state, Broken):
             for wanted in watch.events:
                 self._watches[wanted] = tuple(one for one in self._watches[wanted] if one is not watch)
-            self._reports.append(InvariantBroken(watch.name, state.sentence, name))
+            self._reports.append(InvariantBroken(watch.name, state.sentence, name, str(state.reason or "")))
 
 
 class _Watch:

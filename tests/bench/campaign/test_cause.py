@@ -5,8 +5,9 @@ from seed_search import failing, first, seeds
 from stored_plans import stored
 
 from splitbrain.bench.run import run
-from splitbrain.reports.cause import alike, name_of, title
+from splitbrain.reports.cause import alike
 from splitbrain.reports.failure import cause
+from splitbrain.reports.legacy import name_of, title
 
 
 def causes(system: str, bug: str, **options: object) -> list[str]:

@@ -5,7 +5,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from splitbrain.bench.campaign.counting.tally import Symptom, Tally
+from splitbrain.bench.campaign.counting.symptom import Symptom
+from splitbrain.bench.campaign.counting.tally import Tally
 from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.campaign.showing.words import totals
 
@@ -50,7 +51,7 @@ def test_the_warnings_of_runs_that_pass_are_shown() -> None:
 
 
 def test_what_is_new_comes_first_and_what_is_known_last() -> None:
-    tally = Tally(before={Symptom("raft", None, "old"), Symptom("raft", None, "often")}, known=["raft: known*"])
+    tally = Tally(before={Symptom.of(row(0, cause=each)).key for each in ("old", "often")}, known=["raft: known*"])
     rows = [
         *(row(seed, cause="often") for seed in range(3)),
         row(3, cause="known: …"),
@@ -87,7 +88,7 @@ def test_a_cause_is_still_known_by_its_former_wording() -> None:
     recorded = json.loads(Path(__file__).with_name("former_causes.json").read_text(encoding="utf-8"))
     for cause, former in recorded.items():
         for known in (former, f"raft: {former}", f"*{former[-30:]}"):
-            tally = Tally(known=[known], before={Symptom("raft", None, former)})
+            tally = Tally(known=[known], before=Symptom.of(row(0, cause=former)).keys)
             group = tally.add(row(1, cause=cause))
             assert group is not None
             assert (group.known, group.new, tally.failures) == (True, False, 0), known

@@ -12,8 +12,9 @@ from multiprocessing.process import BaseProcess
 from types import ModuleType
 from typing import Any, Final, NoReturn
 
-from splitbrain.errors import ContractError
+from splitbrain.reports.origin import CRASH, Origin, exit_name
 
+from ...crash import CrashError
 from ..machine.machine import Machine, PowerCut, outside
 from ..machine.refusal import line_of, refuse, refused
 from ..network.endpoints import failed
@@ -54,7 +55,8 @@ def _raise(machine: Machine, number: int = signal.SIGINT) -> None:
             os.write(signals.wakeup, bytes([number]))
         handler(number, sys._getframe())
     elif handler == signal.SIG_DFL and NAMES.get(number) not in HARMLESS:
-        machine.fail(ContractError(f"{line_of(sys._getframe())} ended the program with {NAMES.get(number, number)}"))
+        sentence = f"{line_of(sys._getframe())} ended the program with {NAMES.get(number, number)}"
+        machine.fail(CrashError(sentence, Origin(CRASH, error=exit_name(-number))))
         raise PowerCut
 
 

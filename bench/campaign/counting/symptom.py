@@ -1,0 +1,58 @@
+"""What the runs of a failure group have in common, and how earlier campaigns and `known` patterns match it."""
+
+from collections.abc import Hashable, Iterable, Sequence
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+
+from splitbrain.reports import legacy
+from splitbrain.reports.origin import Origin
+
+from ..running.row import Row
+from .former_causes import former_causes
+
+
+@dataclass(frozen=True)
+class Symptom:
+    """How the runs of a group failed. A system with a planted bug is other code. The fields are those of `Row`."""
+
+    system: str
+    bug: str | None
+    origin: Origin
+    operation: str = ""
+    place: str = ""
+    cause: str = field(default="", compare=False)
+    formerly: str = field(default="", compare=False)
+
+    @classmethod
+    def of(cls, row: Row) -> "Symptom":
+        origin = row.origin or legacy.origin_of(row.cause, row.sentence, row.found_by)
+        operation = row.failed_operation if row.origin else legacy.operation_of(row.cause)
+        return cls(row.system, row.bug, origin, operation, row.place, row.cause, row.formerly)
+
+    @property
+    def key(self) -> Hashable:
+        """Equal for the same bug in two campaigns. If a failure has a crash point, nothing else matters."""
+        return self.system, self.bug, self.place or self.origin.across_versions
+
+    @property
+    def keys(self) -> set[Hashable]:
+        """The key, and the texts by which a campaign history without origins may know this symptom."""
+        texts = () if self.place else self.wordings
+        return {self.key, *((self.system, self.bug, "text", each) for each in texts)}
+
+    @property
+    def wordings(self) -> list[str]:
+        """The cause as this version and as earlier versions have stored it."""
+        causes = filter(None, (self.cause, self.formerly))
+        return [each for cause in causes for each in (cause, *former_causes(cause), legacy.title(cause))]
+
+
+def is_known(symptom: Symptom, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
+    """Whether a pattern matches a name or a wording of the symptom, with or without one of its system's names."""
+    if not patterns:
+        return False
+    former_names = [legacy.name_of(symptom.cause, [symptom.origin.finder])]
+    former_names += [legacy.name_of_run(symptom.formerly)] if symptom.formerly else []
+    causes = (name, *former_names, *symptom.wordings)
+    names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
+    return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)

@@ -1,0 +1,92 @@
+"""Derives origins, names and states from the sentences that releases up to 0.7 stored instead of fields.
+
+This is the only module that parses Splitbrain's own failure messages. Its patterns describe released files, so they
+must not follow later changes of wording.
+"""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from .origin import CRASH, Origin, exit_name
+
+WORDS: Final = 3
+"""A finding of so few words is part of a name, as in `set: lost`."""
+
+_REASONS: Final = re.compile(r", because |, so |; ")
+"""Where the details of a sentence begin."""
+_ENDING: Final = re.compile(r"(?<=ended by itself)(?: at … s)?,? with code …(?: :)?")
+"""Matches the time and the exit code in the cause of a crash, whose numbers are already replaced."""
+_SIGNAL: Final = re.compile(r"ended by itself(?: at \S+ s)?,? with code (-\d+)")
+_LOGGED_ERROR: Final = re.compile(r"assert|panic|fatal|error|exception|terminate|is not true", re.IGNORECASE)
+_OPERATION: Final = re.compile(r"([^…]+), of (\S+)")
+
+
+def origin_of(cause: str, sentence: str = "", found_by: Sequence[str] = ()) -> Origin:
+    """The origin of a stored cause, as far as its text shows it. Most crashes lack their location.
+
+    >>> origin_of("linearizable: stale read, of get").reason
+    'stale read'
+    """
+    finder = finder_of(cause, found_by) or cause.partition(": ")[0]
+    if finder != CRASH:
+        reason = cause.removeprefix(finder).removeprefix(": ")
+        return Origin(finder, reason.removesuffix(f", of {operation_of(cause)}"))
+    if (killed := _SIGNAL.search(sentence)) and not _LOGGED_ERROR.search(sentence, killed.end()):
+        return Origin(CRASH, error=exit_name(int(killed[1])))
+    return Origin(CRASH, name_of(cause, [CRASH]).removeprefix("crash: "))
+
+
+def operation_of(cause: str) -> str:
+    """The operation that showed the anomaly, such as `get`; "" for other causes."""
+    found = _OPERATION.fullmatch(cause)
+    return found[2] if found else ""
+
+
+def name_of_run(cause: str) -> str:
+    """The name of a stored run's failure."""
+    return name_of(cause, [origin_of(cause).finder])
+
+
+def name_of(cause: str, found_by: Sequence[str]) -> str:
+    """The short name of a cause: its invariant, its anomaly, or its exception. `found_by` is that of the run.
+
+    >>> name_of("one-vote: … has voted for … in term …", ["one-vote"])
+    'one-vote'
+    >>> name_of("linearizable: stale read, of get", ["linearizable"])
+    'stale read'
+    >>> name_of("crash: … Server.on_Ask: KeyError: …", ["crash"])
+    'crash: Server.on_Ask: KeyError'
+    """
+    finder = finder_of(cause, found_by)
+    if not finder:
+        return _without_gaps(_REASONS.split(title(cause))[0])
+    finding = cause.removeprefix(finder).removeprefix(": ")
+    if finder == "crash":
+        return _without_gaps(_ENDING.sub(":", cause)).rstrip(": ")
+    if shown := _OPERATION.fullmatch(finding):
+        return shown[1]
+    is_short = "…" not in finding and len(finding.split()) <= WORDS
+    return cause if is_short else finder
+
+
+def finder_of(cause: str, found_by: Sequence[str]) -> str:
+    """The checker or invariant with which the cause begins, or `crash` or `liveness`; "" if the run has not failed."""
+    return max((name for name in found_by if f"{cause}: ".startswith(f"{name}: ")), key=len, default="")
+
+
+def title(cause: str) -> str:
+    """A cause in full, for people. The cause itself is stored and compared, so its wording stays."""
+    if found := re.fullmatch(r"linearizable: (.+), of (\S+)", cause):
+        return found[1] if found[2] in ("read", "get") else f"{found[1]}, seen by {found[2]}"
+    if cause.startswith("vacuous: hardly anything"):
+        return "too few operations succeeded under faults"
+    if cause.startswith("vacuous: only … of … operations"):
+        return "vacuous: too few operations succeeded before the final requests"
+    if cause.startswith(("vacuous: no fault was tested", "vacuous: no operation succeeded during")):
+        return re.sub(r" ([,:])", r"\1", cause)  # where the faults stood in brackets
+    return "no fault had an effect" if re.match(r"inert: … faults? w\w+ planned", cause) else cause
+
+
+def _without_gaps(text: str) -> str:
+    return re.sub(r"(?::? …)+(?=:|$)| …", "", text)

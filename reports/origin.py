@@ -1,0 +1,49 @@
+"""The identity of a failure, as data. The code that observes a failure records it."""
+
+import signal
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+CRASH: Final = "crash"
+LIVENESS: Final = "liveness"
+
+
+class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
+    """Two failures with equal origins count as the same bug.
+
+        Origin("linearizable", "stale read")
+        Origin("one-vote", "vote-changed")
+        Origin("crash", error="SIGSEGV")
+        Origin("crash", error="KeyError", file="store.py", function="Server.load", line=42, statement="log[index]")
+
+    Origins are stored and compared with those of later campaigns, so their values are identifiers: do not reword them.
+    """
+
+    finder: str
+    """The name of a checker, an invariant or a check; or `crash` or `liveness`."""
+    reason: str = ""
+    """The anomaly, the reason of a broken invariant, or the error that a process logged, without its values."""
+    error: str = ""
+    """The exception class, signal or exit code of a crash."""
+    file: str = ""
+    function: str = ""
+    line: int = 0
+    statement: str = ""
+    """The source text of the line."""
+
+    @property
+    def across_versions(self) -> "Origin":
+        """The part to compare between campaigns.
+
+        Edits move lines. Which operation a stuck system fails to serve first is a matter of chance.
+        """
+        return Origin(LIVENESS) if self.finder == LIVENESS else replace(self, line=0)
+
+
+def exit_name(code: int) -> str:
+    """`exit code 3` for 3, and `SIGSEGV` for -11."""
+    if code >= 0:
+        return f"exit code {code}"
+    return next((each.name for each in signal.Signals if each == -code), f"signal {-code}")
