@@ -20,14 +20,13 @@ class Redis:
     OPENING: Final = re.compile(rb"\*\d+\r\n\$")
 
     def __init__(self) -> None:
-        self._from_client, self._from_server = bytearray(), bytearray()
+        self._from_client, self._from_server = _Stream(), _Stream()
         self._waiting: deque[str] = deque()
         self._has_subscribed = False
         self._in_transaction = False
 
     def requests(self, data: bytes) -> Iterator[Request]:
-        self._from_client += data
-        for kind, rows in _values(self._from_client):
+        for kind, rows in self._from_client.values(data):
             cells = tuple(chain(*rows))
             if kind != b"*" or not cells or _STREAMS.match(" ".join(map(str, cells[:2]))):
                 raise UndecodableError("no command with one reply")
@@ -37,8 +36,7 @@ class Redis:
             yield handshake("redis", name) if name in _HANDSHAKES else Request("redis", name, cells[1:])
 
     def replies(self, data: bytes) -> Iterator[Reply]:
-        self._from_server += data
-        for kind, elements in _values(self._from_server):
+        for kind, elements in self._from_server.values(data):
             cells = tuple(chain(*elements))
             first, rows = str(next(iter(cells), "")), (cells,) if cells else ()
             is_published = kind == b">" or (kind == b"*" and self._has_subscribed and _PUBLISHED.fullmatch(first))
@@ -54,34 +52,62 @@ class Redis:
                 yield Reply(rows=elements if name == "EXEC" else rows, in_transaction=self._in_transaction)
 
 
-def _values(buffer: bytearray) -> Iterator[tuple[bytes, tuple[Row, ...]]]:
-    """Takes the whole values out of the buffer, each with the sign of its type. An element of an array is a row."""
-    while buffer:
-        cursor, kind = Cursor(buffer), bytes(buffer[:1])
-        try:
-            count = int(cursor.until(b"\r\n")[1:]) if kind == b"*" and buffer[1:2] != b"-" else 1
-            rows = tuple(tuple(_cells(cursor)) for _ in range(count))
-        except TooShortError:
-            return
-        del buffer[: cursor.place]
-        if kind != b"|":  # attributes of the next value
-            yield kind, rows
+class _Stream:
+    """One direction of a connection. It keeps a partial value, so a long reply is parsed once, in linear time."""
+
+    def __init__(self) -> None:
+        self._buffer = bytearray()
+        self._kind = b""
+        self._rows: list[list[Cell]] = []
+        self._missing_rows = 0
+        self._missing_items = 0
+        """The number of items that the last row still lacks."""
+
+    def values(self, data: bytes) -> Iterator[tuple[bytes, tuple[Row, ...]]]:
+        """The values that the data completes, each with the sign of its type. An element of an array is a row."""
+        self._buffer += data
+        while self._buffer:
+            cursor = Cursor(self._buffer)
+            try:
+                item = _item(cursor)
+            except TooShortError:
+                return
+            del self._buffer[: cursor.place]
+            self._add(*item)
+            if self._is_complete and self._kind != b"|":  # `|` has the attributes of the next value
+                yield self._kind, tuple(map(tuple, self._rows))
+
+    @property
+    def _is_complete(self) -> bool:
+        return not self._missing_rows and not self._missing_items
+
+    def _add(self, kind: bytes, cells: Row, children: int) -> None:
+        if self._is_complete:
+            self._kind, self._rows = kind, []
+            if kind == b"*" and not cells:
+                self._missing_rows = children
+                return
+            self._missing_rows = 1
+        if not self._missing_items:
+            self._rows.append([])
+            self._missing_rows -= 1
+            self._missing_items = 1
+        self._rows[-1] += cells
+        self._missing_items += children - 1
 
 
-def _cells(cursor: Cursor) -> Iterator[Cell]:
-    missing = 1
-    while missing:
-        missing -= 1
-        kind, line = cursor.take(1), cursor.until(b"\r\n")
-        if kind in b"+-:,#(":
-            yield text_of(line)
-        elif kind == b"_" or int(line) < 0:
-            yield None
-        elif kind in b"$=!":
-            yield text_of(cursor.take(int(line)))
-            if cursor.take(2) != b"\r\n":
-                raise UndecodableError("a string is longer than it says")
-        elif kind in b"*~>%|":
-            missing += int(line) * (2 if kind in b"%|" else 1)
-        else:
-            raise UndecodableError("an unknown type")
+def _item(cursor: Cursor) -> tuple[bytes, Row, int]:
+    """The sign of the next item's type, its cell if it is a scalar, and the number of its children otherwise."""
+    kind, line = cursor.take(1), cursor.until(b"\r\n")
+    if kind in b"+-:,#(":
+        return kind, (text_of(line),), 0
+    if kind == b"_" or int(line) < 0:
+        return kind, (None,), 0
+    if kind in b"$=!":
+        text = cursor.take(int(line))
+        if cursor.take(2) != b"\r\n":
+            raise UndecodableError("a string is longer than it says")
+        return kind, (text_of(text),), 0
+    if kind in b"*~>%|":
+        return kind, (), int(line) * (2 if kind in b"%|" else 1)
+    raise UndecodableError("an unknown type")
