@@ -38,7 +38,9 @@ from splitbrain.histories.formats.jsonl import to_header
 from splitbrain.histories.journal import FileJournal
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
+from splitbrain.reports import legacy
 from splitbrain.reports.event_files import as_json, as_line
+from splitbrain.reports.origin import Origin
 from splitbrain.reports.record import RunRecord, Size
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.violation import Violation
@@ -74,6 +76,7 @@ class Results(msgspec.Struct, frozen=True, kw_only=True):
     operations: int = 0
     cause: str = ""
     violation: Violation | None = None
+    origin: Origin | None = None
 
     @property
     def size(self) -> Size:
@@ -252,7 +255,11 @@ def _unknown(found: object, known: object) -> Iterator[str]:
 
 def read_results(directory: Path) -> Results | None:
     """The results of a run; None if it did not get so far, or they cannot be read."""
-    return decoded(directory / RESULTS, Results)
+    results = decoded(directory / RESULTS, Results)
+    if results is None or results.violation is None or results.violation.name:
+        return results
+    violation = msgspec.structs.replace(results.violation, name=legacy.name_of_run(results.cause))
+    return msgspec.structs.replace(results, violation=violation)
 
 
 def read_record(directory: Path) -> RunRecord | None:

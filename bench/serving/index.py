@@ -13,11 +13,13 @@ from urllib.parse import quote
 import msgspec
 
 from splitbrain.errors import RunDirectoryError
-from splitbrain.reports.cause import alike, name_of
+from splitbrain.reports import legacy
+from splitbrain.reports.cause import alike
 from splitbrain.reports.overview import FailureGroup
 from splitbrain.reports.words import variant
 
-from ..campaign.counting.tally import Symptom, is_known, shown_name
+from ..campaign.counting.symptom import Symptom, is_known
+from ..campaign.counting.tally import shown_name
 from ..campaign.remembering.memory import CAUSES, Memory, Remembered, Summary, headline, in_order, read_memory
 from ..campaign.running.row import INCONCLUSIVE, Row
 from ..campaign.running.store import PAGE, ROWS, Labels, read_labels
@@ -348,7 +350,7 @@ class RunIndex:
                 if (run := self._kept[folder][1]) is not None:
                     cause = run.cause or ("" if run.exit_code == VALID else alike(run.sentence))
                     kind = Kind(run.system, variant(run.bug, run.options), cause, run.grade)
-                    name = name_of(cause, cause.split(":")[:1])
+                    name = run.failure or legacy.name_of_run(cause)
                     entry = Entry(kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended)
                     yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))
 

@@ -34,7 +34,7 @@ class OneLeader:
             return state
         leader = state.setdefault(replica.term, node_id)
         if leader != node_id:
-            return Broken(f"{leader} and {node_id} are both leader in term {replica.term}")
+            return Broken(f"{leader} and {node_id} are both leader in term {replica.term}", "two-leaders")
         return state
 
 
@@ -59,10 +59,11 @@ class OneVote:
         replica = node.replica
         term, candidate = state.counted.get(node_id, NO_VOTE)
         if replica.term < term:
-            return Broken(f"{node_id} has voted in term {term}, and is back in term {replica.term}")
+            return Broken(f"{node_id} has voted in term {term}, and is back in term {replica.term}", "term-regressed")
         if replica.term == term and replica.voted_for != candidate:
             return Broken(
-                f"{node_id} has voted for {candidate} in term {term}, but its vote is now {replica.voted_for}"
+                f"{node_id} has voted for {candidate} in term {term}, but its vote is now {replica.voted_for}",
+                "vote-changed",
             )
         if type(event) is RequestVote and replica.voted_for is not None:
             state.cast[node_id] = (replica.term, replica.voted_for)
@@ -78,7 +79,10 @@ class OneVote:
         for voter in sorted(candidate.votes - {candidate.me}):
             cast = state.cast.get(voter, NO_VOTE)
             if cast != mine and cast[0] <= candidate.term:
-                return Broken(f"{candidate.me} counts a vote of {voter} in term {candidate.term} that was never cast")
+                return Broken(
+                    f"{candidate.me} counts a vote of {voter} in term {candidate.term} that was never cast",
+                    "vote-never-cast",
+                )
             if state.counted.get(voter, NO_VOTE)[0] < candidate.term:
                 state.counted[voter] = mine
         return state
@@ -110,7 +114,8 @@ class LogMatching:
                 state[index, entry.term] = here
             elif there != here:
                 return Broken(
-                    f"at index {index}, {node_id} and another server have different entries of term {entry.term}"
+                    f"at index {index}, {node_id} and another server have different entries of term {entry.term}",
+                    "entries-differ",
                 )
         return state
 
@@ -180,7 +185,8 @@ class LeaderCompleteness:
             if 2 * len(voters) > len(candidate.members):
                 return Broken(
                     f"{name} lacks the committed entry {state.upto} of term {state.term}, but "
-                    f"{', '.join(sorted(voters))} would elect it"
+                    f"{', '.join(sorted(voters))} would elect it",
+                    "committed-entry-missing",
                 )
         return None
 
@@ -208,11 +214,14 @@ class Replicated:
         term, log = replica.term, replica.log
         if known is not None and term <= known.term:
             if term < known.term:
-                return Broken(f"{node_id} has answered in term {known.term}, and is back in term {term}")
+                return Broken(
+                    f"{node_id} has answered in term {known.term}, and is back in term {term}", "term-regressed"
+                )
             if not log.holds(known.upto, known.entry_term):
                 return Broken(
                     f"{node_id} lost an entry that it acknowledged in term {known.term}: entry {known.upto} of term "
-                    f"{known.entry_term}"
+                    f"{known.entry_term}",
+                    "acknowledged-entry-lost",
                 )
         if type(event) is Appended and replica.state == "leader":
             for name, follower in replica.followers.items():
@@ -238,12 +247,17 @@ class CommitInLog:
         replica = node.replica
         commit, known = replica.commit, state.get(node_id, 0)
         if commit > replica.log.last:
-            return Broken(f"{node_id} has the commit index {commit}, but its log ends at {replica.log.last}")
+            return Broken(
+                f"{node_id} has the commit index {commit}, but its log ends at {replica.log.last}", "commit-beyond-log"
+            )
         if replica.applied > commit:
-            return Broken(f"{node_id} has applied {replica.applied} entries, but only {commit} are committed")
+            return Broken(
+                f"{node_id} has applied {replica.applied} entries, but only {commit} are committed",
+                "applied-uncommitted",
+            )
         if commit != known:
             if commit < known and event != "start":
-                return Broken(f"the commit index of {node_id} went back from {known} to {commit}")
+                return Broken(f"the commit index of {node_id} went back from {known} to {commit}", "commit-regressed")
             state[node_id] = commit
         return state
 
@@ -273,7 +287,7 @@ class OneCommand:
         if now == before:
             return state
         if now < before and event != "start":
-            return Broken(f"{node_id} had applied entries up to {before}, and is back at {now}")
+            return Broken(f"{node_id} had applied entries up to {before}, and is back at {now}", "execution-regressed")
         log, commands = node.replica.log, state.commands
         forget(commands, log.base + 1)
         for index in range(max(before, log.base) + 1, min(now, log.last) + 1):
@@ -281,10 +295,14 @@ class OneCommand:
             if commands.setdefault(index, command) != command:
                 others = (name for name, upto in state.upto.items() if name != node_id and upto >= index)
                 earlier = f"{next(others, 'another server')} applied {command_in_words(commands[index])}"
-                return Broken(f"at index {index}, {node_id} applies {command_in_words(command)}, but {earlier}")
+                return Broken(
+                    f"at index {index}, {node_id} applies {command_in_words(command)}, but {earlier}",
+                    "conflicting-command",
+                )
             if isinstance(command, tuple) and command[1] not in state.requested and command[2] not in CHANGES:
                 return Broken(
-                    f"at index {index}, {node_id} applies {command_in_words(command)}, which no client requested"
+                    f"at index {index}, {node_id} applies {command_in_words(command)}, which no client requested",
+                    "unrequested-command",
                 )
         state.upto[node_id] = now
         return state
@@ -312,7 +330,10 @@ class SameState:
     def observe(self, state: dict[int, Machine], event: object, node: Server, node_id: str) -> object | Broken:
         store, log, index = node.store, node.replica.log, node.replica.applied
         if index < log.base:
-            return Broken(f"{node_id} discarded its log up to entry {log.base}, but applied only {index} entries")
+            return Broken(
+                f"{node_id} discarded its log up to entry {log.base}, but applied only {index} entries",
+                "log-discarded-early",
+            )
         members, known = log.members_at(index), state.get(index)
         if known is None:
             forget(state, log.base + 1)
@@ -321,7 +342,9 @@ class SameState:
         if known.data == store.data and known.replies == store.replies and known.members == members:
             return state
         what = difference(store, known.data, known.replies) or f"members: ({', '.join(members)})"
-        return Broken(f"after entry {index}, {node_id} and {known.server} have different states: {what}")
+        return Broken(
+            f"after entry {index}, {node_id} and {known.server} have different states: {what}", "states-differ"
+        )
 
 
 class OneChange:
@@ -341,9 +364,15 @@ class OneChange:
             return state
         before = log.configurations[-2][0]
         if before > replica.commit:
-            return Broken(f"{node_id} has changed the members at {before} and {changed}, and committed neither")
+            return Broken(
+                f"{node_id} has changed the members at {before} and {changed}, and committed neither",
+                "overlapping-changes",
+            )
         if log.term(replica.commit) != replica.term:
-            return Broken(f"{node_id} changed the members before it committed an entry of its term {replica.term}")
+            return Broken(
+                f"{node_id} changed the members before it committed an entry of its term {replica.term}",
+                "change-before-commit",
+            )
         return state
 
 

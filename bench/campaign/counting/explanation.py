@@ -53,7 +53,7 @@ class Explanation:
     def finding(self) -> Finding | None:
         """The invariant that broke first, if any did."""
         findings = () if self.results is None else self.results.record.findings
-        return min(findings, key=lambda finding: finding.time, default=None)
+        return min((each for each in findings if not each.is_ignored), key=lambda finding: finding.time, default=None)
 
     @property
     def sentence(self) -> str:
@@ -121,10 +121,16 @@ def explanation_of(row: Row, directory: Path | None) -> Explanation:
     if directory is None or not (directory / REPORT).exists():
         return Explanation(row)
     recorded, smallest = read_results(directory), read_results(directory / SMALLEST)
-    if recorded is None or recorded.cause not in ("", row.cause):  # Nondeterministic code may fail in another way.
+    if recorded is None or _differs(recorded, row):  # Nondeterministic code may fail in another way.
         return Explanation(row, directory / REPORT)
     if recorded.violation is None and row.found_by:
         return Explanation(row, directory / REPORT)
     if smallest is None or not (directory / SMALLEST / REPORT).exists():
         return Explanation(row, directory / REPORT, recorded)
     return Explanation(row, directory / REPORT, smallest, recorded.size)
+
+
+def _differs(recorded: Results, row: Row) -> bool:
+    if recorded.origin is not None and row.origin is not None:
+        return recorded.origin != row.origin
+    return recorded.cause not in ("", row.cause)

@@ -1,11 +1,9 @@
 """Counts the grades of tests, and groups their failures by symptom."""
 
-import re
 from bisect import insort
 from collections import Counter
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Final, NamedTuple
 
@@ -13,7 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain.reports.assertions import Share, Shares
 from splitbrain.reports.branches import Branches
-from splitbrain.reports.cause import alike, name_of, title
+from splitbrain.reports.cause import alike
 from splitbrain.reports.effort import Efforts
 from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.sites import RunSites, SiteCoverage
@@ -22,7 +20,7 @@ from splitbrain.reports.words import counted, variant
 
 from ...exits import INVALID
 from ..running.row import INCONCLUSIVE, Arcs, Row
-from .former_causes import former_causes
+from .symptom import Symptom, is_known
 
 GRADES: Final = ("valid", "invalid", "unknown", "inert", "vacuous", "crashed")
 """The columns that every table has. Others come with the first test that needs them."""
@@ -35,45 +33,6 @@ class KindOfTest(NamedTuple):
     workload: str
     faults: str
     options: str = ""
-
-
-class Symptom(NamedTuple):
-    """How the runs of a group failed. A system with a planted bug is other code.
-
-    `cause`, `place`, `formerly` and `key` are those of their rows.
-    """
-
-    system: str
-    bug: str | None
-    cause: str
-    place: str = ""
-    formerly: str = ""
-    key: str = ""
-
-    @classmethod
-    def of(cls, row: Row) -> "Symptom":
-        return cls(row.system, row.bug, row.cause, row.place, row.formerly, row.key)
-
-    @property
-    def keys(self) -> tuple["Symptom", ...]:
-        """Symptoms of two campaigns count as one cause if they share a key.
-
-        Where a failure has a place, nothing else matters. The wordings are for campaigns of earlier releases,
-        which stored no key.
-        """
-        if self.place:
-            return (self._worded(""),)
-        without_operation = re.sub(r"^([^…]+), of \S+$", r"\1", self.cause)
-        return *self.wordings, self._worded(self.key or without_operation)
-
-    @property
-    def wordings(self) -> tuple["Symptom", ...]:
-        """The symptom as this version and as earlier versions have stored it."""
-        causes = (self.cause, self.formerly or self.cause)
-        return tuple(self._worded(each) for cause in causes for each in (cause, *former_causes(cause), title(cause)))
-
-    def _worded(self, cause: str) -> "Symptom":
-        return self._replace(cause=cause, formerly="", key="")
 
 
 @dataclass
@@ -142,13 +101,14 @@ class Tally:
     def __init__(
         self,
         keep: int = 1,
-        before: Container[Symptom] | None = None,
+        before: Container[Hashable] | None = None,
         known: Iterable[str] = (),
         variants: Sequence[str] = (),
         names: Mapping[str, str] | None = None,
     ) -> None:
         self.kinds: dict[KindOfTest, Counter[str]] = {}
-        self.groups: dict[Symptom, Group] = {}
+        self.groups: dict[tuple[Symptom, bool], Group] = {}
+        """By symptom, and by whether a `known` pattern matches: a pattern never covers a run that it does not match."""
         self.runs: dict[int, Runs] = {}
         """For each test of the plan, by its place there."""
         self.codes: Counter[int] = Counter()
@@ -306,15 +266,15 @@ class Tally:
     def _add_symptom(self, row: Row, *, is_test: bool) -> Group | None:
         symptom, (place, kind) = Symptom.of(row), self._kind_of(row)
         families = frozenset(row.tested.episodes if row.tested else ())
-        first = symptom not in self.groups
+        known = is_known(symptom, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
+        first = (symptom, known) not in self.groups
         if first:
             is_old = self._before is not None and any(each in self._before for each in symptom.keys)
             new = self._before is not None and not is_old
-            known = is_known(symptom, row.name, (row.system, self._names.get(row.system, row.system)), self._known)
-            self.groups[symptom] = Group(
+            self.groups[symptom, known] = Group(
                 symptom, self.name_of(row.system), new=new, is_old=is_old, known=known, families=families
             )
-        group = self.groups[symptom]
+        group = self.groups[symptom, known]
         group.count += is_test
         group.repeats += not is_test
         group.kinds[kind] += is_test
@@ -331,14 +291,6 @@ def shown_name(system: str, names: Mapping[str, str]) -> str:
     """The declared name of a system. Systems that declare the same name are shown by their modules."""
     name = names.get(system, system)
     return name if [*names.values()].count(name) == 1 else system
-
-
-def is_known(symptom: Symptom, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
-    """Whether a pattern matches the name or a wording of the symptom, with or without one of its system's names."""
-    former_name = name_of(symptom.formerly, symptom.formerly.split(":")[:1]) if symptom.formerly else name
-    causes = (name, former_name, *(each.cause for each in symptom.wordings))
-    names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
-    return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)
 
 
 def _run_of(row: Row) -> tuple[object, ...]:

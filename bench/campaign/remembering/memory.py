@@ -13,6 +13,7 @@ import msgspec
 
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.event_files import as_json
+from splitbrain.reports.origin import Origin
 from splitbrain.reports.summary import Tone
 
 from ..counting.statuses import FAILING, STATUSES, Status
@@ -42,6 +43,8 @@ class Example(msgspec.Struct, frozen=True, kw_only=True):
     directory: str = ""
     failure: str = ""
     """The `key` of its row."""
+    origin: Origin | None = None
+    failed_at: int | None = None
 
     @property
     def key(self) -> str:

@@ -101,10 +101,10 @@ class Remembering:
         rows = cause.examples
         rows.insert(0, rows.pop(best))
         examples = [self._example(row) for row in rows]
-        today = {key for symptom in self._night.tally.groups for key in symptom.keys}
+        today = {key for symptom, _ in self._night.tally.groups for key in symptom.keys}
         for watch in watches:
             if watch.cause.is_open and cause is next(each for each in self._causes if _is_seen(watch, each)):
-                unseen = (each for each in watch.cause.examples if today.isdisjoint(watch.symptom_of(each).keys))
+                unseen = (each for each in watch.cause.examples if today.isdisjoint(watch.keys_of(each)))
                 examples += [each for each in unseen if not watch.fails_again(each)]
         failures, runs = counts[best]
         return tuple(examples), Repeats(failures=failures, runs=runs), rows[0].number % len(self._night.plan.tests)
@@ -117,6 +117,8 @@ class Remembering:
             place=row.place,
             formerly=row.formerly,
             failure=row.key,
+            origin=row.origin,
+            failed_at=row.failed_at,
             name=row.name,
             sentence=row.sentence,
             test=stored_test(with_plan(night.plan.job_of(row).test)),

@@ -20,6 +20,7 @@ from splitbrain.bench.campaign.remembering.passes import chance_of_none, is_gone
 from splitbrain.bench.campaign.running.job import Job, without_result
 from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.cli import main
+from splitbrain.reports.origin import Origin
 from splitbrain.reports.sites import RunSites
 
 pytestmark = pytest.mark.slow
@@ -32,9 +33,11 @@ CAUSES = {
     "V": "one-vote: … gave a second vote",
     "k": "one-leader: … and … lead",
     "K": "one-leader: there are two leaders",
+    "r": "one-leader: reworded",
+    "n": "one-leader: nobody leads",
 }
-KEYS = {"k": "one-leader", "K": "one-leader"}
-"""The other causes have no key, as in the campaigns of earlier releases."""
+ORIGINS = {"k": ("two", 1), "K": ("two", 2), "r": ("reworded", 1), "n": ("none", 2)}
+"""The reason and the time of each failure. The others have no origin, as in the campaigns of earlier releases."""
 GRADES = {".": "valid", "?": "inert", "!": "not started"}
 Script = Callable[[Test], str]
 
@@ -71,7 +74,10 @@ class Scripted:
             Path(job.directory).mkdir(exist_ok=True)
             Path(job.directory, "test.json").write_text("{}")
         if letter in CAUSES:
-            row = replace(row, found_by=(cause.partition(":")[0],), key=KEYS.get(letter, ""))
+            row = replace(row, found_by=(cause.partition(":")[0],))
+        if letter in ORIGINS:
+            reason, time = ORIGINS[letter]
+            row = replace(row, origin=Origin("one-leader", reason), failed_at=time)
         if sites:
             blamed = tuple(sites) * (letter in CAUSES)
             plan = job.test.plan
@@ -162,19 +168,25 @@ def test_another_failure_of_the_example_is_a_new_cause_and_no_pass(night: Nights
     assert night("y", 20) == (1, {"new": 1, "not seen": 1})
 
 
-@pytest.mark.parametrize(("before", "now"), ["xX", "vV"])
+@pytest.mark.parametrize(("before", "now"), ["xX", "kr"])
 def test_a_cause_is_the_same_in_other_words(night: Nights, before: str, now: str) -> None:
     night(only(0, before), 1)
     assert night(only(0, now), 1) == STILL
     assert night(".", 40) == GONE
 
 
-def test_a_cause_is_remembered_by_its_key_whatever_its_sentence(night: Nights) -> None:
+def test_a_cause_is_remembered_by_its_origin_whatever_its_sentence(night: Nights) -> None:
     night(only(0, "k"), 10)
     assert night(only(10, "K"), 1) == STILL
 
 
-def test_without_a_key_another_sentence_in_another_run_is_another_cause(night: Nights) -> None:
+@pytest.mark.parametrize("seed", [0, 10], ids=["in the rerun of the example", "in a new test"])
+def test_another_reason_of_the_same_invariant_is_new(night: Nights, seed: int) -> None:
+    night(only(0, "k"), 10)
+    assert night(only(seed, "n"), 1) == (1, {"new": 1, "not seen": 1})
+
+
+def test_without_an_origin_another_sentence_in_another_run_is_another_cause(night: Nights) -> None:
     night(only(0, "v"), 10)
     assert night(only(10, "V"), 1) == (1, {"new": 1, "not seen": 1})
 
