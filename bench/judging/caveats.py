@@ -4,12 +4,35 @@ from splitbrain.reports.words import counted, duration
 from splitbrain.systems.groups import tells_roles
 
 from ..definition.catalogue import bundled
+from ..definition.defaults import defaults_of
 from .measurement import Measurement, span_of
 
 
 def caveats_of(run: Measurement) -> str:
     """The caveats as a part of the verdict's line; "" if there are none."""
-    return "" if run.is_chosen else "; ".join(filter(None, (_no_failover(run), _unanswered(run))))
+    return (
+        "" if run.is_chosen else "; ".join(filter(None, (_operations_left(run), _no_failover(run), _unanswered(run))))
+    )
+
+
+def extent_of(run: Measurement) -> str:
+    """The duration of the fault phase, and the cap on operations if the run reached it."""
+    cap = run.test.operations
+    extent = f"ran for {duration(run.end - run.played.summary.started_at)}"
+    if not run.is_chosen and run.requested >= cap:
+        return f"{extent}, until the cap of {counted(cap, 'operation')}"
+    return extent
+
+
+def _operations_left(run: Measurement) -> str:
+    """The caveat of a run whose default time ended before the number of operations that the user asked for."""
+    test = run.test
+    is_out_of_time = test.open_ended and run.end - run.played.summary.started_at >= test.time
+    if not is_out_of_time or run.requested >= test.operations or test.plan is not None:
+        return ""
+    if test.operations == defaults_of(test.system, test.workload, test.world, test.options)["operations"]:
+        return ""
+    return f"the default time ended the run after {run.requested:,} of {test.operations:,} operations: pass --time"
 
 
 def _no_failover(run: Measurement) -> str:

@@ -47,6 +47,11 @@ class Measurement:
         return bool(self.test.requests or self.workload.script)
 
     @cached_property
+    def requested(self) -> int:
+        """The number of operations that were invoked in the fault phase."""
+        return sum(each.invoked < self.end for each in self.operations)
+
+    @cached_property
     def leaders(self) -> Leaders:
         """The leaders until the first fault after the heal."""
         world = self.played.world
