@@ -65,7 +65,12 @@ def search_options(command: F) -> F:
             metavar="GOAL",
             help="Staged goal to reach first: a role such as leader, answered=N, or module:function; repeatable.",
         ),
-        click.option("--only", metavar="NAMES", help="Kinds of operations to invoke, as in read,write. [default: all]"),
+        click.option(
+            "--only",
+            metavar="NAMES",
+            multiple=True,
+            help="Kinds of operations to invoke, as in read,write. [default: all]",
+        ),
         click.option(
             "--search",
             type=click.Choice(["breadth", "walks", "both"]),
@@ -152,7 +157,7 @@ def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
     clients = max(1, min(3, bounds.operations)) if bounds and not options["first"] else 3
     servers = options["servers"] or min(usual.servers, 3)
     test = replace(usual, servers=servers, clients=options["clients"] or clients, keys=options["keys"])
-    goals, kinds = options["goals"], options["only"].split(",") if options["only"] else ()
+    goals, kinds = options["goals"], ",".join(options["only"]).split(",") if options["only"] else ()
     problem = Problem(test, goals, kinds)
     has_more = not options["servers"] and usual.servers > servers
     search = options["search"] or ("breadth" if bounds else "both")

@@ -1,6 +1,6 @@
 """The command-line options that describe a test. They are derived from the fields of `Test`."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import wraps
 from typing import Any, Final, TypeVar, cast
@@ -10,6 +10,8 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
+from splitbrain.nemesis.handwritten import is_plan
+from splitbrain.nemesis.selection import NONE
 from splitbrain.systems.database import programs_of
 
 from ..aiming.sizes import SIZES
@@ -40,6 +42,8 @@ class Requested:
     def test(self, system: str, seed: int) -> Test:
         """The test of that system and seed. Raises UsageError, ContractError if there can be none."""
         fields = {name: value for name, value in self.fields.items() if value not in (None, ())}
+        if "faults" in fields:
+            fields["faults"] = _merged_faults(fields["faults"])
         options = fields.pop("options", ())
         options += () if self.availability is None else (f"availability={self.availability}",)
         pairs = tuple(sorted(_pair(text) for text in options))
@@ -118,7 +122,7 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
         *flags,
         name,
         type=click.Choice(option.choices) if option.choices else str,
-        multiple=option.convert is arguments.pairs,
+        multiple=option.convert in (arguments.pairs, arguments.fault_names),
         metavar=option.metavar,
         shell_complete=completion.OF_OPTIONS.get(name),
         help=option.help,
@@ -142,6 +146,15 @@ _FURTHER: Final = (
         "--coverage", is_flag=True, help="List the branches of a simulated system's own code that no run has reached."
     ),
 )
+
+
+def _merged_faults(values: Sequence[str]) -> str:
+    """The values of a repeated `--faults` as one list of names."""
+    distinct = list(dict.fromkeys(values))
+    for value in distinct:
+        if len(distinct) > 1 and (value == NONE or is_plan(value)):
+            raise UsageError(f"--faults {value} cannot be combined with another --faults: pass only one of them")
+    return ",".join(distinct)
 
 
 def _pair(text: str, name: str = "") -> tuple[str, str]:
