@@ -90,7 +90,7 @@ def ordered_changes(event: Event, keys: Sequence[str]) -> list[Change]:
 
 def file_text(file: FileCall) -> str:
     """A file system call without its data, such as `write log, 20 bytes at offset 160`."""
-    call = f"{'lost ' * file.lost}{file.call} {file.path}".strip()
+    call = f"{'lost ' * file.lost}{'interrupted ' * file.interrupted}{file.call} {file.path}".strip()
     if file.new_path:
         return f"{call} → {file.new_path}"
     if file.size is None:
@@ -114,12 +114,15 @@ def _label_and_detail(event: Event) -> tuple[str, str]:
     message = event.sends[0].message if event.kind == "send" and event.sends else event.message
     if message is not None:
         fate = {"drop": "dropped", "hold": "held", "send": "send"}.get(event.kind, "")
-        return f"{fate} {message.type}".strip(), f"{message_text(message)} {event.text}".strip()
+        name = (
+            f"#{message.connection}" if message.is_decoded else message.type
+        )  # Transactions interleave by connection.
+        return f"{fate} {name}".strip(), f"{message_text(message)} {event.text}".strip()
     if event.kind == "file" and event.files:
         return file_text(event.files[0]), f"{event.files[0].data} {event.text}".strip()
     if event.kind == "role":
         return "role", _role_change(event)
-    if event.kind in ("timer", "log", "crash"):
+    if event.kind in ("timer", "log", "event", "crash"):
         return event.kind, event.text
     return event.text or event.kind, ""
 
@@ -133,7 +136,9 @@ def _effects(event: Event, keys: Sequence[str]) -> Iterator[str]:
     yield from map(change_text, ordered_changes(event, keys)[:3])
     if event.kind != "send" and event.sends:
         first = event.sends[0].message
-        if all(send.message == first for send in event.sends):
+        if first.is_decoded:
+            yield first.data
+        elif all(send.message == first for send in event.sends):
             yield f"sends {first.type} {message_text(first)}".strip()
         else:
             yield f"sends {', '.join(dict.fromkeys(send.message.type for send in event.sends))}"

@@ -34,6 +34,7 @@ Kind = Literal[
     "file",  # A file system call.
     "stall",  # A thread is suspended or resumed.
     "log",
+    "event",  # A server reports an event through an assertion library.
     "violation",  # An invariant, an assertion, a check or the liveness deadline fails.
     "crash",
 ]
@@ -93,6 +94,8 @@ class Message(_Record, frozen=True):
     data: str = ""
     size: int | None = None
     connection: str = ""
+    is_decoded: bool = False
+    """Whether `data` is a request or a response of a known protocol, such as an SQL statement."""
 
 
 class Send(_Record, frozen=True):
@@ -139,6 +142,8 @@ class FileCall(_Record, frozen=True):
     data: str = ""
     lost: bool = False
     at: Location | None = None
+    interrupted: bool = False
+    """Whether a fault stopped the program just before or during the call."""
 
 
 class Key(_Record, frozen=True):
@@ -191,6 +196,8 @@ class Event(_Record, frozen=True, kw_only=True):
     position: int | None = None
     """The event's line in `messages.jsonl`, counted from 0."""
     key: Key | None = None
+    nearby: bool = False
+    """Whether detailed text outputs list the event beside the key events, because no state or code is recorded."""
 
 
 class Window(_Record, frozen=True):

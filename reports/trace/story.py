@@ -23,7 +23,8 @@ def story_of(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, most_events: 
     """`types` maps the kinds of events that `Story.events` lists to their documented `type`."""
     conclusions, key_events = trace.conclusions, trace.key_events
     repeated = {event: operation for operation, event in conclusions.executed_twice}
-    detailed = _best([event for event in key_events if event.kind in types], most_events, conclusions.look_at)
+    listed = [event for event in trace.events if event.kind in types and (event.key or event.nearby)]
+    detailed = _best(listed, most_events, conclusions.look_at)
     by_id = {event.id: event for event in detailed}
     look_at = tuple(id for id in conclusions.look_at if id in by_id)
     steps = _best(key_events, MOST_STEPS, (trace.failure, conclusions.point_of_no_return, *repeated))

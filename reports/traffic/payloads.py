@@ -1,6 +1,8 @@
 """Shows the bytes of a transfer or a write as text or in hex, without knowing their protocol."""
 
 import re
+import struct
+from itertools import groupby
 from typing import Final
 
 _TEXT: Final = bytes(range(0x20, 0x7F)) + b"\t\n\r"
@@ -18,6 +20,24 @@ def shown(data: bytes, limit: int, focus: int = 0) -> str:
     if start <= head:
         return f"{as_words(data[: start + tail])} …"
     return f"{as_words(data[:head])} … {as_words(data[start : start + tail])}" + " …" * (start + tail < len(data))
+
+
+def as_integers(data: bytes, limit: int) -> str:
+    """The data as 32-bit integers, if most of them are small, as in a C struct. Otherwise, or if it is too long, "".
+
+    >>> as_integers(struct.pack("<12i", 72, 3, -1, *[0] * 9), 100)
+    'int32le 72 3 -1 0×9'
+    """
+    if len(data) < 8 or len(data) % 4 or is_text(data):
+        return ""
+    for order, name in (("<", "int32le"), (">", "int32be")):
+        numbers = struct.unpack(f"{order}{len(data) // 4}i", data)
+        nonzero = [number for number in numbers if number]
+        if 2 * sum(abs(number) < 1 << 16 for number in nonzero) > len(nonzero):
+            runs = ((str(number), len(list(equal))) for number, equal in groupby(numbers))
+            text = " ".join(f"{word}×{count}" if count > 6 else " ".join([word] * count) for word, count in runs)
+            return f"{name} {text}" if len(text) <= limit else ""
+    return ""
 
 
 def shortened(text: str) -> str:

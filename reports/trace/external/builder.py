@@ -1,0 +1,193 @@
+"""Builds a trace from the timeline of a run and a selection of its events."""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from splitbrain.histories.event import NemesisEvent
+
+from ...clients import client_names
+from ...record import Crash, Finding
+from ...server_record import Entry, LogLine, RoleSpan
+from ...story.transfer import Transfer
+from ...traffic.observations import FileCall
+from ...violation import Violation
+from ...words import NO_CONNECTION, clipped, encodable, printable
+from ..history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
+from ..rows import row_of
+from ..schema import FORMAT, Event, Field, Key, Message, Node, Send, Trace, Window
+from . import refs
+from .conclusions import conclusions_of
+from .context import Context
+from .faults import FaultEnd, InjectedFault, disk_stall_event, end_event, start_event
+from .key_events import key_events
+from .logs import log_text
+from .network import file_event
+from .observed import Observed
+from .refs import Ref
+
+
+@dataclass(frozen=True)
+class Highlights:
+    """The results of the selection rules.
+
+    `focus` is the time around which the trace is complete; by default, that of the failure. `routine` traffic matters
+    least. Long payloads are shown around their `offsets`, and long result sets by the rows with one of the `words`.
+    """
+
+    selected: Collection[tuple[Ref, Key]]
+    fields: Collection[Field] = ()
+    focus: int | None = None
+    routine: Collection[object] = ()
+    offsets: Mapping[Transfer | FileCall, int] = field(default_factory=dict)
+    words: Collection[str] = ()
+
+
+class TraceBuilder:
+    def __init__(self, observed: Observed, highlights: Highlights) -> None:
+        self._observed, self._highlights = observed, highlights
+        self._clients = client_names(observed.run.history.operations, observed.run.history.labels)
+        self._keys = key_events(observed, highlights.selected)
+        key_ids = [id for id, ref in enumerate(observed.timeline) if ref in self._keys]
+        focus = highlights.focus or (observed.failed_at if observed.failure else 0)
+        self._context = Context(observed, key_ids, focus, highlights.routine)
+        self._events = {id: self._event(observed.timeline[id]) for id in sorted(self._context.kept())}
+        self._ids = {observed.timeline[id]: id for id in self._events}
+
+    def trace(self) -> Trace:
+        observed, window, violation = self._observed, self._context.window, self._observed.run.violation
+        failure = self._ids.get(observed.failure_ref) if observed.failure_ref else None
+        nearby = {id for id in self._context.nearby() if failure is not None and id < failure}
+        causes = dict(self._causes())
+        receipts = {cause: (id,) for id, cause in causes.items()}
+        events = tuple(
+            replace(
+                event,
+                id=id,
+                key=self._keys.get(observed.timeline[id]),
+                nearby=id in nearby,
+                cause=causes.get(id),
+                sends=tuple(replace(send, receipts=receipts.get(id, ())) for send in event.sends),
+            )
+            for id, event in self._events.items()
+        )
+        return Trace(
+            format=FORMAT,
+            nodes=tuple(self._nodes(events)),
+            events=events,
+            total=len(observed.timeline),
+            origin=observed.run.record.started_at,
+            failure=failure,
+            keys=(violation.key,) if violation and violation.key else (),
+            windows=(Window(window[0], window[-1]),) if window else (),
+            conclusions=conclusions_of(observed, self._ids, self._highlights.fields),
+        )
+
+    def excerpt(self) -> Iterator[Entry]:
+        """The rows of the most relevant traffic, for `servers.json`."""
+        ranks = {id: rank for rank, id in enumerate(self._context.traffic)}
+        omitted = 0
+        for id, (time, _, subject) in enumerate(self._observed.timeline):
+            if not isinstance(subject, Transfer | FileCall):
+                continue
+            if id not in ranks:
+                omitted += 1
+                continue
+            event = self._events[id]
+            if isinstance(subject, FileCall):
+                entry = Entry(time, "file", subject.server, row_of(event).label, event.files[0].data)
+            else:
+                message = event.message or event.sends[0].message
+                entry = Entry(time, "transfer", subject.dst, row_of(event).label, message.data, subject.src)
+            mark = "value" if subject in self._highlights.offsets else ""
+            yield replace(entry, mark=mark, rank=ranks[id], omitted=omitted)
+            omitted = 0
+
+    def _event(self, ref: Ref) -> Event:
+        observed, offsets = self._observed, self._highlights.offsets
+        match subject := ref.subject:
+            case int():
+                operation = observed.operations[subject]
+                client, server = self._clients[operation.process], observed.server_of(operation)
+                if ref.stage == "invoke":
+                    return invocation_event(operation, client, server)
+                is_silent = observed.contacts.is_unanswered(operation) or (operation.error or "").startswith(
+                    NO_CONNECTION
+                )
+                return completion_event(operation, client, "" if is_silent else server)
+            case Transfer():
+                return observed.network.event(ref, subject, offsets.get(subject, 0), self._highlights.words)
+            case FileCall():
+                return file_event(subject, offsets.get(subject, 0))
+            case InjectedFault():
+                return disk_stall_event(subject) if ref.stage == "disk stall" else start_event(subject)
+            case FaultEnd():
+                return end_event(subject, ref.time)
+            case NemesisEvent():
+                return nemesis_event(subject)
+            case RoleSpan():
+                return _role_event(subject, observed.previous_roles[subject])
+            case LogLine():
+                return _log_event(subject, is_reported=ref.stage == "report")
+            case Finding():
+                return finding_event(subject)
+            case Crash():
+                return crash_event(subject)
+            case Violation():
+                return Event(id=0, time=ref.time, kind="violation", text=encodable(subject.title))
+            case Entry():
+                return _excerpt_event(subject)
+        raise TypeError(f"no event for {subject!r}")
+
+    def _causes(self) -> Iterator[tuple[int, int]]:
+        """Pairs of a delivery and the event that sent its message, and of a completion and its invocation."""
+        for ref, id in self._ids.items():
+            effect = None
+            if isinstance(ref.subject, Transfer):
+                sent = ref.subject if ref.stage == "send" else self._observed.network.immediate_response(ref.subject)
+                effect = refs.delivery(sent) if sent else None
+            elif isinstance(ref.subject, int):
+                effect = refs.outcome(self._observed.operations[ref.subject])
+            if effect is not None and effect != ref and effect in self._ids:
+                yield self._ids[effect], id
+
+    def _nodes(self, events: Iterable[Event]) -> Iterator[Node]:
+        observed = self._observed
+        named = {name for event in events for name in (event.node, event.sender, *(each.to for each in event.sends))}
+        servers = dict.fromkeys((*observed.servers.names, *observed.servers.asked.values()))
+        for client in sorted(named - {"", *servers}, key=lambda name: (len(name), name)):
+            yield Node(client, "client")
+        has_groups = 1 < len(set(observed.groups.values())) < len(servers)
+        for server in servers:
+            yield Node(server, "server", observed.groups.get(server, "") if has_groups else "")
+
+
+def _role_event(span: RoleSpan, previous: str) -> Event:
+    """Roles are polled, and a server that was unreachable may report the same role again."""
+    changed_from = None if previous == span.role else previous
+    return Event(
+        id=0,
+        time=span.start,
+        kind="role",
+        node=span.server,
+        role=span.role,
+        previous_role=changed_from,
+        approximate_time=True,
+    )
+
+
+def _log_event(line: LogLine, *, is_reported: bool) -> Event:
+    text = printable(clipped(log_text(line.text), 1_000))
+    return Event(
+        id=0, time=line.time, kind="event" if is_reported else "log", node=line.server, text=text, approximate_time=True
+    )
+
+
+def _excerpt_event(entry: Entry) -> Event:
+    """An entry that a release up to 0.7 stored. Its text says whether and when a transfer arrived."""
+    if entry.kind == "transfer":
+        sends = (Send(entry.node, Message(data=entry.data)),)
+        return Event(id=0, time=entry.time, kind="send", node=entry.sender, sends=sends, text=entry.text)
+    text = f"{entry.text} {entry.data}".strip()
+    return Event(id=0, time=entry.time, kind="file" if entry.kind == "file" else "fault", node=entry.node, text=text)

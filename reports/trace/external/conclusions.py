@@ -1,0 +1,52 @@
+"""The labelled fields of a trace: the results of reruns, and of analyses of many events."""
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from msgspec.structs import replace
+
+from ...sites import place_label
+from ...words import duration, keyed_request
+from ..fault_fields import faults_field
+from ..schema import Conclusions, Field
+from . import refs
+from .observed import Observed
+from .refs import Ref
+
+
+def conclusions_of(observed: Observed, ids: Mapping[Ref, int], analyses: Iterable[Field]) -> Conclusions:
+    record, failure = observed.run.record, observed.failure
+    if failure is None:
+        return Conclusions()
+    fields, required = [], []
+    if record.place:
+        blamed = [ids.get(fault.ref) for fault in observed.faults if fault.is_blamed]
+        fields.append(Field(place_label(record.effects), record.place, blamed[-1] if blamed else None))
+    if observed.is_minimal:
+        # Shrinking keeps a fault after the failure if the failure has another name without it. That one is no cause.
+        until = record.ended_at if failure.kind == "liveness" else failure.time
+        required = [each for each in record.effects if each.started is not None and each.started <= until]
+        required.sort(key=lambda each: each.started or 0)
+        starts = {fault.unit: fault.start for fault in observed.faults}
+        as_shown = (replace(each, started=starts.get(each.unit, each.started)) for each in required)
+        fields.append(faults_field(as_shown, record.started_at))
+    return Conclusions(
+        fields=(*fields, *analyses, *_responses_without_peers(observed, ids)),
+        required_faults=tuple(each.unit for each in required),
+        needs_no_fault=observed.is_minimal and not required,
+    )
+
+
+def _responses_without_peers(observed: Observed, ids: Mapping[Ref, int]) -> Iterator[Field]:
+    """Whether a server completed one of the two contradicting operations without hearing from the others."""
+    violation = observed.run.violation
+    if violation is None or violation.contradicts is None or violation.operation is None:
+        return
+    for operation in map(observed.operations.get, (violation.contradicts, violation.operation)):
+        if operation is None or operation.outcome != "ok" or not (server := observed.server_of(operation)):
+            continue
+        request, outcome = f"{keyed_request(operation)} at {server}", refs.outcome(operation)
+        if operation.index in observed.servers.unconfirmed:
+            yield Field("Faster than a quorum round trip", request, ids.get(outcome))
+        elif (heard := observed.contacts.unheard_since(server, operation)) is not None:
+            silence = duration(operation.invoked - heard)
+            yield Field("No peer message during", f"{request} (the last arrived {silence} earlier)", ids.get(outcome))

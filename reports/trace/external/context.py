@@ -1,0 +1,134 @@
+"""Chooses the events that a trace keeps besides its key events."""
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict, deque
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import chain, islice, zip_longest
+from typing import Final
+
+from ...server_record import LONGEST_EXCERPT, LogLine
+from ...story.transfer import Transfer
+from ...traffic.observations import FileCall
+from ...traffic.payloads import shape
+from .logs import pattern_of
+from .observed import Observed
+
+WINDOW: Final = 2_000
+"""The number of consecutive events around the failure. A shorter run is kept whole."""
+NEIGHBOURS: Final = 12
+"""The number of events on each side of a key event."""
+PER_KIND: Final = 300
+"""Outside of the window: the number of fault and role events, of log lines, and of events on the failing key."""
+PERIOD: Final = 4
+"""A transfer is a repetition if it equals one of this many recent transfers on its link."""
+RARE: Final = 0.05
+"""A shape of messages or calls is rare if it has at most this share of the traffic."""
+
+
+class Context:
+    """The events around the time `focus`, by their ids. `routine` traffic, such as handshakes, is not ranked."""
+
+    def __init__(self, observed: Observed, key_ids: Collection[int], focus: int, routine: Collection[object]) -> None:
+        self._observed, self._timeline, self._key_ids = observed, observed.timeline, sorted(key_ids)
+        self._focus = bisect_right(self._timeline, focus, key=lambda ref: ref.time)
+        first = max(0, min(self._focus - WINDOW * 7 // 8, len(self._timeline) - WINDOW))
+        self.window = range(first, min(first + WINDOW, len(self._timeline)))
+        self.traffic = self._ranked_traffic(routine)
+        """Transfers and file system calls, the most relevant first."""
+
+    def kept(self) -> set[int]:
+        everything, culprit = range(len(self._timeline)), self._observed.run.culprit
+        on_key = {each.index for each in self._observed.operations.values() if culprit and each.key == culprit.key}
+        operations = [id for id in self._ids("invoke", "complete") if self._timeline[id].subject in on_key]
+        return {
+            *self.window,
+            *self.traffic,
+            *(id for key in self._key_ids for id in everything[max(0, key - NEIGHBOURS) : key + NEIGHBOURS + 1]),
+            *self._nearest(operations, PER_KIND),
+            *self._nearest(self._faults(), PER_KIND),
+            *self._nearest(self._ids("role"), PER_KIND),
+            *self._log_lines(PER_KIND),
+        }
+
+    def nearby(self) -> set[int]:
+        """The events that `explain` and the JSON output list besides the key events."""
+        return {*self.traffic[:50], *self._nearest(self._faults(), 12), *self._log_lines(12)}
+
+    def _ids(self, *stages: str) -> list[int]:
+        return [id for id, ref in enumerate(self._timeline) if ref.stage in stages]
+
+    def _faults(self) -> list[int]:
+        return self._ids("network fault", "disk stall", "server fault", "fault end")
+
+    def _nearest(self, ids: Sequence[int], most: int) -> Iterator[int]:
+        return islice(_around(ids, self._focus, before=3), most)
+
+    def _log_lines(self, most: int) -> Iterator[int]:
+        """The nearest lines, and the last earlier one of each pattern, so that a noisy log cannot hide a rare line."""
+        ids = self._ids("log", "report")
+        last_of_pattern = {}
+        for id in ids[: bisect_left(ids, self._focus)]:
+            if isinstance(line := self._timeline[id].subject, LogLine):
+                last_of_pattern[line.server, pattern_of(line)] = id
+        return chain(self._nearest(ids, most // 2), sorted(last_of_pattern.values())[-most // 2 :])
+
+    def _ranked_traffic(self, routine: Collection[object]) -> list[int]:
+        """Takes turns between the traffic near the failure, near key operations, of rare shapes, and near faults."""
+        ids = list(self._without_repetitions(routine))
+        operations = [id for id in self._key_ids if self._timeline[id].stage in ("invoke", "complete")]
+        faults = [id for id in reversed(self._faults()) if id < self._focus]
+        wanted = _in_turn(
+            (_around(ids, self._focus, before=3), 4),
+            (_in_turn(*((_around(ids, id), 1) for id in reversed(operations))), 5),
+            (self._rare(ids[: bisect_left(ids, self._focus)]), 3),
+            (chain.from_iterable(islice(_around(ids, id), 24) for id in faults), 2),
+        )
+        ranked = dict.fromkeys(
+            id for id in self._key_ids if isinstance(self._timeline[id].subject, Transfer | FileCall)
+        )
+        for id in wanted:
+            if len(ranked) >= LONGEST_EXCERPT:
+                break
+            ranked[id] = None
+        return list(ranked)
+
+    def _without_repetitions(self, routine: Collection[object]) -> Iterator[int]:
+        """Skips heartbeats and retry loops, except for their first round after each fault or key event."""
+        recent: defaultdict[object, deque[object]] = defaultdict(lambda: deque(maxlen=PERIOD))
+        breaks = {*self._key_ids, *self._faults()}
+        for id, (_, stage, subject) in enumerate(self._timeline):
+            if id in breaks:
+                recent.clear()
+            if isinstance(subject, FileCall) and subject not in routine:
+                yield id
+            elif isinstance(subject, Transfer) and subject not in routine:
+                on_link = recent[stage, subject.src, subject.dst]
+                if subject.data not in on_link:
+                    on_link.append(subject.data)
+                    yield id
+
+    def _rare(self, ids: Sequence[int]) -> Iterator[int]:
+        """Rare calls and messages between servers, such as votes. The latest of each shape comes first."""
+        servers = self._observed.servers.names
+        by_shape: defaultdict[object, list[int]] = defaultdict(list)
+        for id in reversed(ids):
+            subject = self._timeline[id].subject
+            if isinstance(subject, FileCall):
+                by_shape[subject.call, subject.path].append(id)
+            elif isinstance(subject, Transfer) and subject.src in servers and subject.dst in servers:
+                by_shape[shape(subject.data)].append(id)
+        rare = [alike for alike in by_shape.values() if len(alike) <= RARE * len(ids)]
+        return (id for turn in zip_longest(*rare) for id in turn if id is not None)
+
+
+def _around(ids: Sequence[int], middle: int, before: int = 1) -> Iterator[int]:
+    """The ids from the `middle` outwards, with `before` earlier ones for each later one."""
+    split = bisect_left(ids, middle)
+    return (ids[index] for index in _in_turn((range(split - 1, -1, -1), before), (range(split, len(ids)), 1)))
+
+
+def _in_turn(*sources: tuple[Iterable[int], int]) -> Iterator[int]:
+    """Takes the given number of items from each source in turn, until all are empty."""
+    iterators = [(iter(source), share) for source, share in sources]
+    while taken := [item for source, share in iterators for item in islice(source, share)]:
+        yield from taken

@@ -1,0 +1,175 @@
+"""When each fault took effect and ended, and the events for both."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final, NamedTuple
+
+from splitbrain.histories.history import History
+from splitbrain.nemesis.family import KILLS, STOPS
+from splitbrain.nemesis.fault import NO_TARGET, Effect, Place
+from splitbrain.nemesis.loss import Loss
+
+from ...faults import DAMAGE, LOST_CHANGES, Span, spans
+from ...words import duration
+from ..history_events import fault_text
+from ..schema import Event
+from .refs import Ref
+
+BLOCKING: Final = (*STOPS, "partition", "links.hold", "messages.hold", "stall")
+"""Under these faults a node cannot act or cannot be reached, so later events depend on their ends."""
+MOST_LOSSES: Final = 20
+
+
+@dataclass(frozen=True)
+class InjectedFault(Span):
+    """A fault that had targets. A power failure starts when the power fails, `disk_stall` after its injection.
+
+    `place` is its crash point or stall point. It `is_blamed` if reruns have shown that the failure depends on that.
+    """
+
+    disk_stall: int = 0
+    place: Place | None = None
+    is_blamed: bool = False
+    losses: tuple[Loss, ...] = field(default=(), compare=False)
+
+    @property
+    def injected(self) -> int:
+        return self.start - self.disk_stall
+
+    @property
+    def corrupts_files(self) -> bool:
+        return bool(DAMAGE.search(self.detail))
+
+    @property
+    def harms_files(self) -> bool:
+        return self.corrupts_files or bool(LOST_CHANGES.search(self.detail))
+
+    @property
+    def ref(self) -> Ref:
+        return Ref(self.start, "server fault" if self.family in (*STOPS, "stall") else "network fault", self)
+
+
+class FaultEnd(NamedTuple):
+    """The end of a fault, and the `servers` that restart or resume then."""
+
+    fault: InjectedFault
+    servers: tuple[str, ...] = ()
+
+
+def injected_faults(
+    history: History,
+    effects: Sequence[Effect],
+    power_failures: Mapping[int | None, int] | None = None,
+    blamed: Collection[int] = (),
+) -> list[InjectedFault]:
+    """The faults in the order of their starts. `power_failures` has the time of each power failure, by its unit."""
+    by_unit: dict[int | None, Effect] = {effect.unit: effect for effect in effects}
+    faults = []
+    for span in spans(history.nemesis):
+        if span.detail.startswith(NO_TARGET):
+            continue
+        due = (power_failures or {}).get(span.unit, span.start)
+        start = min(due, span.stop or due)
+        fault = InjectedFault(span.unit, span.family, start, span.stop, span.targets, span.detail, start - span.start)
+        if effect := by_unit.get(span.unit):
+            fault = replace(fault, place=effect.place, is_blamed=effect.unit in blamed, losses=effect.losses)
+            with_damage = replace(fault, detail=effect.detail)  # The history is written before the damage is known.
+            fault = with_damage if with_damage.harms_files else fault
+        faults.append(fault)
+    return sorted((fault for fault in faults if not _is_preempted(fault, faults)), key=lambda fault: fault.start)
+
+
+def fault_ends(faults: Sequence[InjectedFault]) -> dict[InjectedFault, list[Ref]]:
+    """The events that end each fault. A paused server that is then killed comes back at the end of the kill."""
+    stops = sorted((fault for fault in faults if fault.family in STOPS), key=lambda fault: fault.injected)
+    holders: defaultdict[InjectedFault, list[InjectedFault]] = defaultdict(list)
+    released: defaultdict[InjectedFault, set[str]] = defaultdict(set)
+    for index, fault in enumerate(stops):
+        for server in fault.targets:
+            holder = _last_holder(fault, server, stops[index + 1 :])
+            holders[fault].append(holder)
+            released[holder].add(server)
+    return {
+        fault: [
+            Ref(last.stop, "fault end", FaultEnd(last, tuple(sorted(released[last]))))
+            for last in dict.fromkeys(holders[fault] or [fault])
+            if last.stop is not None
+        ]
+        for fault in faults
+    }
+
+
+def start_event(fault: InjectedFault) -> Event:
+    family = "power failure" if fault.family == "power" else fault.family
+    text = fault_text(family, fault.detail or " ".join(fault.targets))
+    if fault.family == "stall":
+        text = f"thread suspended {fault.place.words}" if fault.place else "thread suspended"
+    return _event(fault, fault.start, text, fault.targets, dict(_details(fault)))
+
+
+def disk_stall_event(fault: InjectedFault) -> Event:
+    return _event(fault, fault.injected, f"disk stall {' '.join(fault.targets)}", fault.targets, {})
+
+
+def end_event(end: FaultEnd, time: int) -> Event:
+    fault, servers = end
+    if fault.family == "stall":
+        text = f"end of suspension after {duration(time - fault.start)}"
+    elif servers and fault.family != "members":
+        text = f"{'restart' if fault.family in KILLS else 'resume'} {' '.join(servers)}"
+    else:
+        text = f"end of {fault_text(fault.family, fault.detail or ' '.join(fault.targets))}"
+    return _event(fault, time, text, servers or fault.targets, {}, is_end=True)
+
+
+def loss_text(loss: Loss) -> str:
+    """For example `1 sector; oldest change 851 ms earlier`."""
+    parts = [loss.what or "unsynced changes"]
+    if loss.age is not None:
+        parts.append(f"oldest change {duration(loss.age)} earlier")
+    if loss.ext4_keeps:
+        parts.append("possible on XFS, not on default ext4")
+    return "; ".join(parts)
+
+
+def _event(
+    fault: InjectedFault, time: int, text: str, targets: tuple[str, ...], details: dict[str, str], is_end: bool = False
+) -> Event:
+    if fault.family == "stall" and targets:
+        return Event(id=0, time=time, kind="stall", node=targets[0], text=text, fault=fault.unit, details=details)
+    return Event(
+        id=0,
+        time=time,
+        kind="heal" if is_end else "fault",
+        text=text,
+        fault=fault.unit,
+        targets=targets,
+        details=details,
+    )
+
+
+def _details(fault: InjectedFault) -> Iterator[tuple[str, str]]:
+    if place := fault.place:
+        yield "location", f"{place.server}{' (recovering)' if place.in_recovery else ''}: {place.words}"
+    for loss in fault.losses[:MOST_LOSSES]:
+        yield f"lost in {loss.server}/{loss.path}", loss_text(loss)
+    if fault.losses[MOST_LOSSES:]:
+        yield "other files with losses", f"{len(fault.losses) - MOST_LOSSES:,}"
+
+
+def _last_holder(fault: InjectedFault, server: str, later_stops: Sequence[InjectedFault]) -> InjectedFault:
+    """The fault whose end lets a stopped server run again. A later kill or pause takes over from an earlier one."""
+    for later in (each for each in later_stops if server in each.targets):
+        if fault.stop is not None and later.injected >= fault.stop:
+            break
+        if fault.family == "pause" and later.disk_stall:  # The server runs while its disk stalls.
+            return replace(fault, stop=later.injected)
+        fault = later
+    return fault
+
+
+def _is_preempted(fault: InjectedFault, faults: Sequence[InjectedFault]) -> bool:
+    """Whether other faults stopped all its servers during the disk stall, so that the power never failed."""
+    during = (each for each in faults if each.family in STOPS and fault.injected < each.injected < fault.start)
+    return bool(fault.disk_stall) and {name for each in during for name in each.targets}.issuperset(fault.targets)

@@ -1,0 +1,163 @@
+"""Selects the key events of each kind of failure from operations, faults, roles and logs."""
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import Final
+
+from splitbrain.checkers.linearizability.evidence.other_keys import ANOTHER_KEY, write_to_another_key
+from splitbrain.checkers.verdict import Evidence
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.family import KILLS
+
+from ...faults import active
+from ...record import Crash, Finding
+from ..schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Key
+from . import refs
+from .faults import BLOCKING, InjectedFault
+from .logs import recovery_error
+from .observed import Observed
+from .refs import Ref, Selected
+from .suspect_faults import elections, faults_and_failovers
+
+MOST_OPERATIONS: Final = 6
+MOST_EARLIER_FAULTS: Final = 8
+
+
+def failure_events(observed: Observed) -> Selected:
+    """The events that the rule for this kind of failure selects."""
+    failure = observed.failure
+    if failure is None:
+        return
+    if isinstance(failure.source, Crash):
+        yield from _before_crash(observed, failure.source)
+    elif isinstance(failure.source, Finding):
+        yield from _before_assertion(observed, failure.source)
+    elif failure.kind == "liveness":
+        yield from _unserved_requests(observed, failure.time)
+    elif failure.evidence is not None and failure.operations:
+        yield from _counterexample(observed, failure.evidence)
+
+
+def key_events(observed: Observed, selected: Iterable[tuple[Ref, Key]]) -> dict[Ref, Key]:
+    """The selected events with the failure, and the events without which they would mislead, such as restarts."""
+    if observed.failure_ref is None:
+        return {}
+    keys = {observed.failure_ref: Key("failure", ESSENTIAL)}
+
+    def add(candidates: Iterable[tuple[Ref, Key]]) -> None:
+        for ref, key in list(candidates):
+            if ref not in keys or key.rank < keys[ref].rank:
+                keys[ref] = key
+
+    add(selected)
+    until = max(ref.time for ref in keys if ref.stage in ("invoke", "complete", "other"))
+    add(_required_faults(observed, until))
+    faults = {fault: keys[fault.ref] for fault in observed.faults if fault.ref in keys}
+    add(_recoveries(observed, faults, until))
+    add(_invocations(observed, keys))
+    return {ref: key for ref, key in keys.items() if ref.time <= until}
+
+
+def _counterexample(observed: Observed, evidence: Evidence) -> Selected:
+    indexes = {each.index for each in evidence.operations}
+    if evidence.anomaly == ANOTHER_KEY and (write := write_to_another_key(observed.run.history, evidence)):
+        indexes.add(write.index)
+    contradicted = observed.run.violation and observed.run.violation.contradicts
+
+    def importance(operation: Operation) -> tuple[bool, ...]:
+        return operation.index == evidence.culprit, operation.index == contradicted, operation.outcome == "ok"
+
+    recorded = (each for each in observed.operations.values() if each.index in indexes)
+    operations = sorted(recorded, key=importance)[-MOST_OPERATIONS:]
+    if not operations:
+        return
+    for operation in operations:
+        yield refs.outcome(operation), Key("counterexample", ESSENTIAL if operation in operations[-3:] else IMPORTANT)
+    yield from faults_and_failovers(observed, operations)
+
+    # A read that fills a cache too late returns a valid result itself, so no counterexample contains it.
+    on_key = [each for each in observed.operations.values() if each.key == operations[-1].key]
+    for stall in observed.faults:
+        if stall.family == "stall" and stall.is_blamed and stall.stop and stall.start <= observed.failed_at:
+            halfway = (stall.start + stall.stop) // 2
+            pending = [each for each in on_key if each.invoked <= stall.start and (each.completed or 0) > halfway]
+            for operation in pending[-1:]:
+                key = Key("pending while the thread was suspended", IMPORTANT)
+                yield from ((refs.invocation(operation), key), (refs.outcome(operation), key))
+
+
+def _unserved_requests(observed: Observed, since: int) -> Selected:
+    """The server at which clients failed for the longest time, and its last faults."""
+    failed = [each for each in observed.operations.values() if each.invoked >= since and each.outcome != "ok"]
+    waited: Counter[str] = Counter()
+    for operation in [each for each in failed if observed.server_of(each)] or failed:
+        waited[observed.server_of(operation)] += refs.outcome(operation).time - operation.invoked
+    for server, _ in waited.most_common(1):
+        first = next(each for each in failed if observed.server_of(each) == server)
+        key = Key("first request that was not served", ESSENTIAL)
+        yield from ((refs.invocation(first), key), (refs.outcome(first), key))
+        faults = [each for each in active(observed.faults, 0, first.invoked) if server in each.targets or not server]
+        yield from _last_faults(faults)
+        began = faults[-1].start if faults else first.invoked
+        for leader in [each for each in elections(observed, [server]) if began <= each.start <= first.invoked][-3:]:
+            yield refs.role(leader), Key("leader change", RELEVANT)
+
+
+def _before_crash(observed: Observed, crash: Crash) -> Selected:
+    server = crash.node or crash.server
+    faults = [each for each in active(observed.faults, 0, crash.time) if server in each.targets]
+    yield from _last_faults([each for each in faults if each.family in KILLS])
+    for line in [each for each in observed.servers.logs if each.server == server and each.time <= crash.time][-3:]:
+        yield refs.log(line), Key("last output", CONTEXT)
+    yield from _last_requests(observed, server, crash.time, since=(faults[-1].stop or 0) if faults else 0)
+
+
+def _before_assertion(observed: Observed, broken: Finding) -> Selected:
+    for fault in observed.effective_faults(broken.time)[-2:]:
+        yield fault.ref, Key("last fault", IMPORTANT)
+    reported = [each for each in observed.servers.events if each.server == broken.node and each.time <= broken.time]
+    for line in reported[-3:]:
+        yield refs.report(line), Key("last event of the server", IMPORTANT)
+    yield from _last_requests(observed, broken.node, broken.time)
+
+
+def _last_requests(observed: Observed, server: str, until: int, since: int = 0) -> Selected:
+    recent = (each for each in observed.operations.values() if since <= each.invoked <= until)
+    for operation in [each for each in recent if observed.server_of(each) == server][-2:]:
+        yield refs.invocation(operation), Key("last request to the server", RELEVANT)
+
+
+def _last_faults(faults: list[InjectedFault]) -> Selected:
+    for fault in [each for each in faults if each.harms_files][-1:]:
+        yield fault.ref, Key("last data loss of the server", IMPORTANT)
+    for fault in faults[-1:]:
+        yield fault.ref, Key("last fault on the server", IMPORTANT)
+
+
+def _required_faults(observed: Observed, until: int) -> Selected:
+    faults = active(observed.faults, 0, until)
+    for fault in (each for each in faults if each.is_blamed):
+        yield fault.ref, Key("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
+    if observed.is_minimal or observed.is_scripted:
+        key = Key("required fault", IMPORTANT) if observed.is_minimal else Key("earlier fault", RELEVANT)
+        yield from ((fault.ref, key) for fault in faults[-MOST_EARLIER_FAULTS:])
+
+
+def _recoveries(observed: Observed, faults: dict[InjectedFault, Key], until: int) -> Selected:
+    """An end has the rank of its fault, so that no output shows a server at work that it has shown as stopped."""
+    for fault, key in faults.items():
+        if fault.family in BLOCKING:
+            yield from ((end, Key("end of a fault", key.rank)) for end in observed.fault_ends[fault])
+    errors = (recovery_error(fault, observed.servers.logs, until) for fault in faults if fault.family in KILLS)
+    for line in [*filter(None, errors)][:2]:
+        yield refs.log(line), Key("error after a restart", IMPORTANT)
+
+
+def _invocations(observed: Observed, keys: dict[Ref, Key]) -> Selected:
+    """The invocations of the selected operations. They matter more if another key event is concurrent."""
+    for ref, key in keys.items():
+        if ref.stage == "complete" and isinstance(ref.subject, int):
+            invocation = refs.invocation(observed.operations[ref.subject])
+            is_concurrent = any(invocation.time < other.time < ref.time for other in keys)
+            reason = "counterexample" if ref == observed.failure_ref else key.reason
+            yield invocation, Key(reason, RELEVANT if is_concurrent else CONTEXT)

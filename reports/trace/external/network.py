@@ -1,0 +1,178 @@
+"""The events for the transfers and file system calls of simulated programs."""
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
+from typing import Final
+
+from ...faults import Span
+from ...story.event_sentences import LATE
+from ...story.transfer import Transfer
+from ...traffic.exchanges import Exchange, exchanges_of
+from ...traffic.observations import FileCall, Traffic
+from ...traffic.payloads import as_integers, shown
+from ...traffic.wording import reply_text, request_text
+from ...words import clipped, duration, printable
+from .. import schema
+from ..schema import Event, Message, Send
+from . import refs
+from .refs import Ref
+
+LONGEST: Final = 600
+"""The maximum number of characters of a payload."""
+
+
+class Network:
+    """A message is one event, at its delivery. A decoded message that arrives in pieces is delivered with the last."""
+
+    def __init__(self, traffic: Traffic, faults: Sequence[Span]) -> None:
+        self.exchanges = exchanges_of(traffic)
+        self._traffic = traffic
+        self._undelivered = set(traffic.undelivered)
+        self._fault_times = sorted(fault.start for fault in faults)
+        self._decoded: defaultdict[Transfer, list[Exchange]] = defaultdict(list)
+        for exchange in self.exchanges:
+            for transfer in exchange.last_pieces:
+                self._decoded[transfer].append(exchange)
+        self._last_piece = {
+            piece: last
+            for exchange in self.exchanges
+            for last in exchange.last_pieces
+            for piece in exchange.transfers
+            if piece.src == last.src and piece not in self._decoded
+        }
+
+    def refs(self) -> Iterator[Ref]:
+        for transfer in (*self._traffic.transfers, *self._traffic.undelivered):
+            if transfer not in self._last_piece:
+                yield from self.refs_of(transfer)
+        yield from map(refs.file_call, self._traffic.file_calls)
+
+    def refs_of(self, subject: Transfer | FileCall) -> list[Ref]:
+        """The send is a separate event if the delivery alone would suggest a wrong order.
+
+        For example, a server may respond before it syncs or is killed, and the response arrives afterwards.
+        """
+        if isinstance(subject, FileCall):
+            return [refs.file_call(subject)]
+        transfer = self._last_piece.get(subject, subject)
+        if transfer in self._undelivered:
+            return [refs.drop(transfer)]
+        in_flight = transfer.sent, transfer.arrived - 1
+        is_overtaken = _any_between(self._fault_times, *in_flight) or _any_between(
+            self._file_times[transfer.src], *in_flight
+        )
+        if is_overtaken or transfer.arrived - transfer.sent >= LATE:
+            return [refs.send(transfer), refs.delivery(transfer)]
+        return [refs.delivery(transfer)]
+
+    def immediate_response(self, request: Transfer) -> Transfer | None:
+        """The response to a decoded request, if it was the server's next message and was not held up."""
+        exchanges = self._decoded.get(request, ())
+        if not exchanges or any(each.client != request.src or each.is_disturbed for each in exchanges):
+            return None
+        response = exchanges[0].last_pieces[-1]
+        if self._decoded[response] != exchanges or len(self.refs_of(response)) > 1:
+            return None
+        waiting = request.arrived + 1, response.sent - 1
+        is_interleaved = _any_between(self._message_times[request.dst], *waiting)
+        return None if is_interleaved or _any_between(self._fault_times, *waiting) else response
+
+    def event(self, ref: Ref, transfer: Transfer, offset: int, words: Collection[str]) -> Event:
+        """A long payload is shown around `offset`, and a long result set by its rows with one of the `words`."""
+        message, details = self._message(transfer, offset, words), dict(self._details(transfer))
+        if ref.stage == "send":
+            sends = (Send(transfer.dst, message),)
+            return Event(id=0, time=ref.time, kind="send", node=transfer.src, sends=sends, details=details)
+        response, delay = self.immediate_response(transfer), ref.time - transfer.sent
+        if response is not None:
+            details["response time"] = duration(response.sent - ref.time)
+        return Event(
+            id=0,
+            time=ref.time,
+            kind="drop" if ref.stage == "drop" else "deliver",
+            node=transfer.dst,
+            sender=transfer.src,
+            sent=transfer.sent,
+            message=message,
+            text=f"(sent {duration(delay)} earlier)" if delay >= LATE else "",
+            sends=(Send(response.dst, self._message(response, 0, words)),) if response else (),
+            details=details,
+        )
+
+    def _message(self, transfer: Transfer, offset: int, words: Collection[str]) -> Message:
+        connection = str(transfer.connection or "")
+        if transfer not in self._decoded:
+            return Message(data=_payload(transfer, offset), size=transfer.size, connection=connection)
+        texts = []
+        for exchange in self._decoded[transfer]:
+            if exchange.request and transfer.src == exchange.client:
+                texts.append(request_text(exchange.request))
+            elif exchange.reply:
+                texts.append(reply_text(exchange.reply, words))
+        return Message(data=clipped("; ".join(texts), LONGEST), connection=connection, is_decoded=True)
+
+    def _details(self, transfer: Transfer) -> Iterator[tuple[str, str]]:
+        yield "port", str(transfer.port)
+        if transfer.is_late and transfer not in self._undelivered:
+            yield "delayed by a fault", duration(transfer.arrived - transfer.sent)
+        for exchange in self._decoded.get(transfer, ())[-1:]:
+            if exchange.request is None:
+                continue
+            if transfer.src == exchange.server:
+                yield "response to", request_text(exchange.request)
+                continue
+            if exchange.request.text not in request_text(exchange.request):
+                yield "full text", printable(clipped(exchange.request.text, 2_000))
+            if exchange.reply is None:
+                yield "response", "none"
+            if exchange.is_left_open:
+                yield "transaction", "no commit recorded"
+
+    @cached_property
+    def _file_times(self) -> defaultdict[str, list[int]]:
+        times = defaultdict(list)
+        for call in self._traffic.file_calls:
+            times[call.server].append(call.time)
+        return times
+
+    @cached_property
+    def _message_times(self) -> dict[str, list[int]]:
+        """When each node sent or received a message."""
+        times = defaultdict(list)
+        for transfer in self._traffic.transfers:
+            if transfer not in self._last_piece:
+                times[transfer.src].append(transfer.sent)
+                times[transfer.dst].append(transfer.arrived)
+        return {node: sorted(own) for node, own in times.items()}
+
+
+def file_event(call: FileCall, offset: int) -> Event:
+    start = call.start if call.start >= 0 else None
+    is_write = call.call == "write"
+    file = schema.FileCall(
+        call=call.call,
+        path=printable(call.path),
+        new_path=printable(call.new_path),
+        offset=start if is_write else None,
+        size=(call.size or None) if is_write else start,
+        data=_payload(call, offset) if call.data else "",
+        interrupted=call.is_stopped or call.is_cut_short,
+    )
+    text = f"(takes {duration(call.takes)})" if call.takes and not file.interrupted else ""
+    details = {}
+    if file.interrupted:
+        details["interrupted"] = (
+            "a fault began just before the call" if call.is_stopped else "killed before it returned"
+        )
+    return Event(id=0, time=call.time, kind="file", node=call.server, files=(file,), text=text, details=details)
+
+
+def _payload(carrier: Transfer | FileCall, offset: int) -> str:
+    text = as_integers(carrier.data, LONGEST) or shown(carrier.data, LONGEST, offset)
+    return f"{text} …" if len(carrier.data) < carrier.size else text
+
+
+def _any_between(times: Sequence[int], first: int, last: int) -> bool:
+    return bisect_left(times, first) < bisect_right(times, last)

@@ -1,0 +1,139 @@
+"""Everything that was recorded of a run from the outside, on one timeline."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Final, get_args
+
+from splitbrain.histories.operation import Operation
+
+from ...failure import Failure, failure_of
+from ...judged_run import JudgedRun
+from ...record import Crash, Finding
+from ...server_record import RoleSpan, ServerRecord
+from ...story.contacts import Contacts
+from ...story.transfer import Transfer
+from ...traffic.observations import Traffic
+from . import refs
+from .faults import FaultEnd, InjectedFault, fault_ends
+from .network import Network
+from .refs import Ref, Stage
+
+_ORDER: Final = {stage: order for order, stage in enumerate(get_args(Stage))}
+_NO_TRAFFIC: Final = Traffic(())
+
+
+@dataclass(frozen=True)
+class Observed:
+    """Only simulated programs have `traffic`. `groups` has the replica group of each server, if that is known.
+
+    A run `is_minimal` if shrinking could remove none of its faults. In a run that `is_scripted`, each fault prepared
+    the next one. In both, faults matter even if they ended long before the failure.
+    """
+
+    run: JudgedRun
+    faults: Sequence[InjectedFault]
+    traffic: Traffic = _NO_TRAFFIC
+    groups: Mapping[str, str] = field(default_factory=dict)
+    is_minimal: bool = False
+    is_scripted: bool = False
+
+    @cached_property
+    def servers(self) -> ServerRecord:
+        return self.run.servers or ServerRecord(names=(), asked={}, roles=(), logs=())
+
+    @cached_property
+    def operations(self) -> dict[int, Operation]:
+        return {operation.index: operation for operation in self.run.history.operations}
+
+    def server_of(self, operation: Operation) -> str:
+        return self.servers.asked.get(operation.index, "")
+
+    @cached_property
+    def network(self) -> Network:
+        return Network(self.traffic, self.faults)
+
+    @cached_property
+    def contacts(self) -> Contacts:
+        return Contacts(self.servers.names, self.traffic.transfers)
+
+    @cached_property
+    def databases(self) -> set[str]:
+        """The servers that receive SQL statements or Redis commands."""
+        return {exchange.server for exchange in self.network.exchanges if not exchange.is_http}
+
+    @cached_property
+    def fault_ends(self) -> dict[InjectedFault, list[Ref]]:
+        return fault_ends(self.faults)
+
+    def effective_faults(self, until: int) -> list[InjectedFault]:
+        """The faults up to a time that had an effect or are required."""
+        idle = {effect.unit for effect in self.run.record.effects if not (effect.count or self.is_minimal)}
+        return [fault for fault in self.faults if fault.unit not in idle and fault.start <= until]
+
+    @cached_property
+    def previous_roles(self) -> dict[RoleSpan, str]:
+        """All reported roles in order, each with the role that its server reported before."""
+        latest: dict[str, str] = {}
+        previous = {}
+        for span in sorted(self.servers.roles, key=lambda span: span.start):
+            previous[span] = latest.get(span.server, "")
+            latest[span.server] = span.role
+        return previous
+
+    @cached_property
+    def failure(self) -> Failure | None:
+        return failure_of(self.run)
+
+    @cached_property
+    def failure_ref(self) -> Ref | None:
+        """The event that shows the failure. A verdict on the whole history is placed at the end of the run."""
+        if self.failure is None:
+            return None
+        if isinstance(self.failure.source, Crash | Finding):
+            return Ref(self.failure.time, "other", self.failure.source)
+        if self.run.culprit is not None:
+            return refs.outcome(self.run.culprit)
+        return Ref(self.run.record.ended_at, "other", self.run.violation)
+
+    @cached_property
+    def failed_at(self) -> int:
+        """The time of the failure. A liveness failure starts with the first request that was not served."""
+        time = self.run.violated_at
+        return self.run.record.ended_at if time is None else time
+
+    @cached_property
+    def timeline(self) -> list[Ref]:
+        """All events in order. The position of an event is its id."""
+        return sorted(self._refs(), key=self._order)
+
+    def _refs(self) -> Iterator[Ref]:
+        history, record = self.run.history, self.run.record
+        yield from map(refs.invocation, history.operations)
+        yield from (refs.outcome(each) for each in history.operations if each.completed is not None)
+        yield from (Ref(each.time, "fault end", each) for each in history.nemesis if each.what in ("heal", "lost"))
+        yield from (Ref(fault.injected, "disk stall", fault) for fault in self.faults if fault.disk_stall)
+        yield from (fault.ref for fault in self.faults)
+        yield from dict.fromkeys(end for ends in self.fault_ends.values() for end in ends)
+        yield from map(refs.role, self.servers.roles)
+        yield from map(refs.log, self.servers.logs)
+        yield from map(refs.report, self.servers.events)
+        yield from (ref for ref in self.network.refs() if ref.time >= 0)
+        yield from (Ref(each.time, "file", each) for each in self.servers.excerpt)  # of a run stored without a trace
+        yield from (Ref(each.time, "other", each) for each in record.findings)
+        yield from (Ref(each.time, "other", each) for each in record.crashes)
+        if self.failure_ref and self.failure_ref.subject is self.run.violation:
+            yield self.failure_ref
+
+    def _order(self, ref: Ref) -> tuple[int, int]:
+        """Something that ends at the time of its start must still end after it."""
+        match ref:
+            case (_, "complete", int(index)):
+                start = self.operations[index].invoked
+            case (_, "deliver", Transfer() as transfer):
+                start = transfer.sent
+            case (_, _, FaultEnd() as end):
+                start = end.fault.start
+            case _:
+                return ref.time, _ORDER[ref.stage]
+        return ref.time, _ORDER["other" if start == ref.time else ref.stage]

@@ -1,0 +1,82 @@
+"""References to recorded events. A run may have millions, so events are selected first and formatted afterwards."""
+
+from collections.abc import Hashable, Iterator
+from typing import Literal, NamedTuple, TypeAlias
+
+from splitbrain.histories.operation import Operation
+
+from ...server_record import LogLine, RoleSpan
+from ...story.transfer import Transfer
+from ...traffic.observations import FileCall
+from ..schema import Key
+
+Stage = Literal[
+    "fault end",
+    "deliver",
+    "complete",
+    "network fault",
+    "disk stall",
+    "invoke",
+    "send",
+    "drop",
+    "file",
+    "log",
+    "report",
+    "role",
+    "server fault",
+    "other",
+]
+"""In the order of simultaneous events. Data that is sent before a sync leaves when the sync starts, and a kill at a
+crash point has the time of the server's last calls."""
+
+
+class Ref(NamedTuple):
+    """One stage of something recorded, such as the delivery of a transfer. An operation is identified by its index."""
+
+    time: int
+    stage: Stage
+    subject: Hashable
+
+
+Selected: TypeAlias = Iterator[tuple[Ref, Key]]
+"""The result of a selection rule."""
+
+
+def invocation(operation: Operation) -> Ref:
+    return Ref(operation.invoked, "invoke", operation.index)
+
+
+def outcome(operation: Operation) -> Ref:
+    """The completion of an operation, or its invocation if it never completed."""
+    if operation.completed is None:
+        return invocation(operation)
+    return Ref(operation.completed, "complete", operation.index)
+
+
+def send(transfer: Transfer) -> Ref:
+    return Ref(transfer.sent, "send", transfer)
+
+
+def delivery(transfer: Transfer) -> Ref:
+    return Ref(transfer.arrived, "deliver", transfer)
+
+
+def drop(transfer: Transfer) -> Ref:
+    return Ref(transfer.sent, "drop", transfer)
+
+
+def file_call(call: FileCall) -> Ref:
+    return Ref(call.time, "file", call)
+
+
+def log(line: LogLine) -> Ref:
+    return Ref(line.time, "log", line)
+
+
+def report(line: LogLine) -> Ref:
+    """An event that a server reported through an assertion library."""
+    return Ref(line.time, "report", line)
+
+
+def role(span: RoleSpan) -> Ref:
+    return Ref(span.start, "role", span)

@@ -1,0 +1,98 @@
+"""Selects the faults and leader changes that most likely bear on a counterexample."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.family import KILLS, STOPS
+from splitbrain.support.units import SECOND
+
+from ...faults import active
+from ...server_record import RoleSpan
+from ..schema import IMPORTANT, RELEVANT, Key
+from . import refs
+from .faults import BLOCKING, InjectedFault
+from .observed import Observed
+from .refs import Selected
+
+MOST_SUSPECTS, FEWEST_FAULTS = 3, 2
+ELECTION: Final = SECOND
+"""A new leader may be noticed this long after the end of the fault that caused the election."""
+
+
+def faults_and_failovers(observed: Observed, operations: Sequence[Operation]) -> Selected:
+    """The last of the `operations` has the invalid result."""
+    first = min(each.invoked for each in operations)
+    last = max(refs.outcome(each).time for each in operations)
+    failovers = _failovers(observed, [observed.server_of(each) for each in operations], first, last)
+    for index, fault in enumerate(_suspects(observed, operations, failovers, first, last)):
+        yield fault.ref, Key("fault near the counterexample", RELEVANT if index else IMPORTANT)
+    for leader in failovers:
+        yield refs.role(leader), Key("leader change", IMPORTANT)
+        for fault in _deposing(observed, leader):
+            yield fault.ref, Key("fault on the previous leader", IMPORTANT)
+
+
+def elections(observed: Observed, servers: Sequence[str]) -> list[RoleSpan]:
+    """The new leaders in the groups of these servers. A leader that resumes after a pause is not new."""
+    groups = {observed.groups.get(server) for server in servers if server}
+    kills = [fault for fault in observed.faults if fault.family in KILLS]
+    found, last_seen = [], dict[str, int]()
+    for span, previous in observed.previous_roles.items():
+        since, last_seen[span.server] = last_seen.get(span.server, 0), span.end
+        if span.role in PRIMARY_ROLES and (not groups or observed.groups.get(span.server) in groups):
+            has_restarted = any(span.server in kill.targets for kill in active(kills, since, span.start))
+            if previous != span.role or has_restarted:
+                found.append(span)
+    return found
+
+
+def _failovers(observed: Observed, servers: Sequence[str], first: int, last: int) -> list[RoleSpan]:
+    """The first and the last election between two times, or else the last one under a fault of that time."""
+    leaders = elections(observed, servers)
+    between = [each for each in leaders if first < each.start <= last]
+    between = [each for each in between if each is not leaders[0]] or between
+    during = active(observed.faults, first, last)
+    before = [each for each in leaders if any(fault.start <= each.start <= first for fault in during)]
+    return [*between[:1], *between[-1:]] or before[-1:]
+
+
+def _deposing(observed: Observed, leader: RoleSpan) -> list[InjectedFault]:
+    """The last fault that stopped or cut off the group's previous leader until shortly before the election."""
+    group = observed.groups.get(leader.server)
+    peers = (span for span in observed.previous_roles if observed.groups.get(span.server) == group)
+    earlier = [span for span in peers if span.role in PRIMARY_ROLES and span.start < leader.start]
+    if not earlier:
+        return []
+    recent = active(observed.faults, min(earlier[-1].end, leader.start) - ELECTION, leader.start)
+    return _by_weight([each for each in recent if earlier[-1].server in each.targets and each.family in BLOCKING])[:1]
+
+
+def _suspects(
+    observed: Observed, operations: Sequence[Operation], failovers: Sequence[RoleSpan], first: int, last: int
+) -> list[InjectedFault]:
+    """The likeliest first: data losses, stops of the responding server, and the fault during the last failover."""
+    *others, culprit = operations
+    server = observed.server_of(culprit)
+    contradicted_at = min(culprit.invoked, max((each.invoked for each in others), default=culprit.invoked))
+    earlier, during, recent = (active(observed.faults, since, last) for since in (0, first, contradicted_at))
+
+    losses = [each for each in earlier if each.corrupts_files or (each.harms_files and each in recent)]
+    losses[1:] = sorted(losses[1:], key=lambda each: "(torn" not in each.detail)[:1]
+    stops = [each for each in recent if each.family in STOPS and server in each.targets]
+    at_failover = [fault for leader in failovers[-1:] for fault in active(during, leader.start, leader.start)]
+    blamed = [each for each in earlier if each.is_blamed]
+    likely = list(dict.fromkeys((*blamed, *losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))
+    if len(likely) >= FEWEST_FAULTS:
+        return likely[: max(MOST_SUSPECTS, len(blamed) + 1)]
+
+    kills = [each for each in earlier if each.family in KILLS and (server in each.targets or not server)]
+    last_kill = [] if others and during else kills[-1:]
+    possible = (*likely, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(during))
+    return list(dict.fromkeys(possible))[:FEWEST_FAULTS]
+
+
+def _by_weight(faults: Sequence[InjectedFault]) -> list[InjectedFault]:
+    """Stops and partitions first, then other faults on servers; of each kind, the latest first."""
+    return sorted(faults, key=lambda each: (each.family not in (*STOPS, "partition"), not each.targets, -each.start))
