@@ -36,6 +36,7 @@ class AimedCourse(SteppedCourse):
         self.aimer.is_held = test.rules.waits_for_blackout and aim.moves[:1] == ("blackout",)
         self._aim, self._requests = aim, requests
         self._has_failovers = model.failover != 0
+        self._deposes_by_writes = test.rules.deposes_by_writes
         self._disturbed = 0
         """When a fault last began or ended."""
         self._may_idle = True
@@ -102,10 +103,19 @@ class AimedCourse(SteppedCourse):
         """The leader is cut off with writes that no other server has, and must give them up when it is back."""
         if len(self._names) < 2 or not self._has_failovers:
             return
-        old = self._leader() or self._names[0]
+        by_writes = self._deposes_by_writes and not self._leader()
+        old = self._last_writer() if by_writes else self._leader() or self._names[0]
+        began = self._now
+
+        def is_replaced() -> bool:
+            others = (name for name in self.aimer.replicas if name != old)
+            has_written = by_writes and any(self.aimer.last_writes.get(name, 0) > began for name in others)
+            return has_written or bool(self._leader(but=old))
+
         cut = self._inject(family="partition", shape="isolate", on=old, lasts=UNTIL_UNDONE)
-        yield Until(self._now + self._failover, lambda: self._leader(but=old))
-        yield from self._serve(4)
+        yield Until(self._now + self._failover, is_replaced)
+        if is_replaced() or not by_writes:
+            yield from self._serve(4)
         self._outbox.append(Undo(cut))
         yield from self._sleep(SECOND)
 
@@ -196,6 +206,10 @@ class AimedCourse(SteppedCourse):
         """Wait until so many further operations have succeeded, or in vain."""
         wanted = self._requests.successes + operations
         yield Until(self._now + self._patience, lambda: self._requests.successes >= wanted)
+
+    def _last_writer(self) -> str:
+        """The replica that has acknowledged the latest write, or else the first one."""
+        return max(self.aimer.replicas, key=lambda name: self.aimer.last_writes.get(name, 0))
 
     def _leader(self, but: str = "") -> str:
         """A server that believes that it leads; "" if there is none."""

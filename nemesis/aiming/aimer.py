@@ -25,6 +25,8 @@ class Aimer:
 
     def __init__(self, aim: Aim, model: FaultModel, units: Iterator[int], seed: int) -> None:
         self.servers: Mapping[str, Seen] = {}
+        self.last_writes: dict[str, int] = {}
+        """For each server, when the last write that it acknowledged was invoked, if the world sees that."""
         self.faults: list[Fault] = []
         self.level = median_low([tries + rank(site) for site, tries in aim.tried] or [1])
         self.is_stalled = False
@@ -52,6 +54,12 @@ class Aimer:
         """The server of the last fault; "" if there was none."""
         at = self.faults[-1].at if self.faults else None
         return at.node if isinstance(at, Trigger) else ""
+
+    @property
+    def replicas(self) -> list[str]:
+        """The servers of the largest group, or all servers if each is alone in its group."""
+        [(largest, size)] = Counter(self._groups.values()).most_common(1)
+        return [name for name in self.servers if size == 1 or self._groups[name] == largest]
 
     def see(self, servers: Mapping[str, Seen], groups: Mapping[str, str]) -> None:
         """The world has these servers. It keeps their states up to date."""

@@ -133,7 +133,7 @@ def _require_sense(database: Database) -> None:
     if not isinstance(groups, Mapping) or not all(isinstance(each, Group) for each in groups.values()):
         raise UsageError(f"{whose}.groups is {groups!r:.80}: give groups by name, as in {{'gateway': Group(2)}}")
     for name, group in groups.items():
-        if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]+", str(name)):
+        if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]*", str(name)):
             advice = "begin with a letter, and go on with letters, digits, `_`, `-` or `.`"
             raise UsageError(f"{whose}.groups: {name!r} cannot name servers: {advice}")
         if group.servers is not None and (type(group.servers) is not int or group.servers < 1):

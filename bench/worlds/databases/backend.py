@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.nemesis.levers import Simulator
@@ -123,6 +124,14 @@ class Backend(ABC):
     def limits(self, servers: Mapping[str, Server], error: str = "") -> list[str]:
         """Sentences on what these servers have done that this back end does not support. `error` may show it."""
         return []
+
+    def partners(self, op: Invocation) -> list[str]:
+        """The servers that the operation's client has talked to since it began, the latest last, if that is seen."""
+        return []
+
+    def silent_servers(self) -> str:
+        """A warning on the servers that had no traffic with another one; "" if there are none, or none are seen."""
+        return ""
 
     def completed(self, record: WorldRecord) -> WorldRecord:
         """The world's record with the observations of the back end."""

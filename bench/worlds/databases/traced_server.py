@@ -23,6 +23,7 @@ from ..tracer.relay import Relay
 from ..tracer.simulation import Simulation
 from ..tracer.tracer import Slice
 from . import adapter_calls
+from .listening import port_of
 from .programs import misplaced
 from .server import Server
 
@@ -119,7 +120,10 @@ class TracedServer(Server):
         return self.machine.code
 
     def listens_at(self) -> list[str]:
-        return self.machine.listens_at()
+        """One of its `localhost_ports` is reached at its address, even if it is bound to the loopback."""
+        routed = self.site.localhost_ports.get(self.name, ())
+        places = self.machine.listens_at()
+        return [f"{self.site.address}:{port_of(each)}" if port_of(each) in routed else each for each in places]
 
     def hints(self) -> list[str]:
         places = self.listens_at()

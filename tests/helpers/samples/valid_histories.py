@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from samples.handmade import build
 from splitbrain import History, Test, run
 from splitbrain.bench.definition.catalogue import SYSTEMS, served, system
+from splitbrain.histories.event import NemesisEvent
 
 ENTRIES = ((0, "a"), (1, "b"))
 REGISTER = [("read", None, None), ("write", 1, None), ("read", None, 1)]
@@ -115,6 +116,9 @@ def of_model(name: str) -> History:
 def of_workload(name: str) -> History:
     if name in OF_WORKLOADS:
         return in_turn(OF_WORKLOADS[name])
+    if name == "stale_reads":
+        steps = [(0, "write", 1, None, "ok", 0, 1), (0, "read", None, 1, "ok", 40_000, 40_001)]
+        return build(steps, nemesis=[NemesisEvent(what="heal", time=10**9)])
     if name in LIKE:
         return of_workload(LIKE[name])
     tested = next(each for each in SYSTEMS if name in served(system(each)))

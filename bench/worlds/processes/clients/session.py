@@ -143,6 +143,9 @@ class Session:
         if text in addresses:
             return text
         host, _, port = text.rpartition(":")
+        for name, own in self.site.localhost_ports.items():
+            if port in map(str, own):
+                return name
         found = [
             name
             for name, address in addresses.items()

@@ -71,16 +71,17 @@ inline Descriptor other_end(uint32_t host, const Descriptor& socket) {
 inline void dial(Thread& thread, Channel& socket, Endpoint& end, const Address& wanted) {
     static const std::string filler(send_buffer / 4 + 1, 0);
     uint32_t host = thread.process.host;
-    Place to = destination(wanted, is_only_six(end)), from = source(host, end.own, to);
+    Place named = destination(wanted, is_only_six(end)), to = routed(host, named), from = source(host, end.own, named);
     if (!from.port) from.port = free_port(host);
     Descriptor near = other_end(host, socket.copy);
     uint32_t near_end = next_number(), far_end = next_number(), called = has_network(to.address) ? to.address : host;
     Descriptor far = local_socket(called);
     fix_send_buffer(*far);
     give_name(far, far_end);
-    dialled[far_end] = {is_loopback(to.address) ? host : to.address, from, to};
+    Place caller = to.address == named.address ? from : Place{host, from.port};  // Two loopbacks may use one port.
+    dialled[far_end] = {is_loopback(to.address) ? host : to.address, caller, to};
     end.own = from;
-    end.peer = to;
+    end.peer = named;
     end.owes_result = true;
     join(end, near_end, State::connecting);
     if (end.name) note_connection(host, end);

@@ -5,6 +5,7 @@
 #include <sys/statfs.h>
 
 #include "../call_log.hpp"
+#include "bytecode.hpp"
 
 namespace tracer {
 
@@ -34,12 +35,22 @@ inline bool is_listed_by_kernel(const Descriptor& file) {
            fstatfs(*file, &system) < 0 || system.f_type == PROC_SUPER_MAGIC;
 }
 
+// Python keeps the names in each folder from which it imports, so even the name of the cache would change its heap.
+inline void omit_hidden_bytecode(const Thread& thread, std::multimap<off_t, std::string>& entries) {
+    auto is_cache = [](auto& entry) { return !strcmp(&entry.second[offsetof(dirent64, d_name)], "__pycache__"); };
+    auto cache = std::find_if(entries.begin(), entries.end(), is_cache);
+    if (cache == entries.end()) return;
+    std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(int(thread.argument(0)));
+    if (is_hidden_bytecode(thread, target_of(link) + "/__pycache__/")) entries.erase(cache);
+}
+
 inline void on_getdents(Thread& thread) {
     Descriptor directory = copy_of(thread, thread.argument(0));
     off_t position = lseek(*directory, 0, SEEK_CUR);
     if (position < 0 || is_listed_by_kernel(directory)) return;
     if (position == after_last_entry) return answer(thread, 0);
     auto entries = entries_of(directory);
+    omit_hidden_bytecode(thread, entries);
     std::string listed;
     auto next = entries.upper_bound(position);
     while (next != entries.end()) {

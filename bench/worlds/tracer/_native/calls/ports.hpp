@@ -33,6 +33,20 @@ struct Use {
 
 inline std::map<Port, std::vector<Endpoint*>> bindings;
 
+// The machine that owns each port of `Database.localhost_ports`. Such a port of any loopback leads to its owner.
+inline std::map<uint16_t, uint32_t> localhost_owners;
+
+inline uint32_t localhost_owner(uint16_t port) {
+    auto found = localhost_owners.find(port);
+    return found == localhost_owners.end() ? 0 : found->second;
+}
+
+// The place at which a connection from this machine arrives.
+inline Place routed(uint32_t host, Place to) {
+    uint32_t owner = is_loopback(to.address) ? localhost_owner(to.port) : 0;
+    return owner && owner != host ? Place{owner, to.port} : to;
+}
+
 // How connections have used each port. Only the bench knows whether any of them is still open, or in TIME_WAIT.
 inline std::map<Port, std::set<Use>> uses_by_connections;
 
@@ -53,8 +67,10 @@ inline bool is_taken(Port port, const Use& use, const Endpoint& own) {
 }
 
 inline uint16_t free_port(uint32_t host) {
-    for (int tries = 0; tries < port_count; tries++)
-        if (Port port{host, next_port(host)}; !bindings.count(port) || bound_to(port).empty()) return port.second;
+    for (int tries = 0; tries < port_count; tries++) {
+        Port port{host, next_port(host)};
+        if (!localhost_owner(port.second) && (!bindings.count(port) || bound_to(port).empty())) return port.second;
+    }
     throw Refusal{EADDRINUSE};
 }
 
@@ -126,6 +142,9 @@ inline const Endpoint* listener_at(uint32_t host, Place place) {
         }
         if (!found.empty()) return found[found.size() == 1 ? 0 : Random{turn++}.next() % found.size()];
     }
+    if (place.address == host && localhost_owner(place.port) == host)
+        for (const Endpoint* end : bound_to({host, uint16_t(place.port)}))
+            if (end->state == State::listening) return end;
     return nullptr;
 }
 

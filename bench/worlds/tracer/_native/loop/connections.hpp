@@ -60,10 +60,26 @@ public:
         free_ports(host);
     }
 
+    // The machine and the host that dial, and the port that they call.
+    using Route = std::tuple<int64_t, uint32_t, Port>;
+
+    // When a connection on this route was last accepted or carried data; -1 if none was.
+    Time last_contact(const Route& route) const {
+        auto found = last_contacts_.find(route);
+        return found == last_contacts_.end() ? -1 : found->second;
+    }
+
 private:
     static constexpr Time syn_again = tracer::second;  // if the listener had a full backlog
 
+    std::map<Route, Time> last_contacts_;
+
     Time now() const { return timers_.now(); }
+
+    void note_contact(const End& end) {
+        const End& near = end.dials ? end : *end.peer;
+        last_contacts_[{near.machine ? near.machine->number : -1, near.port.first, near.peer->port}] = now();
+    }
 
     template <class... More>
     static Value tell(Wire& wire, const char* hook, const Packet& packet, More... more) {
@@ -140,6 +156,7 @@ private:
             wake(end);
         } else if (flag == Flag::rst || !end.has_gap) {
             if (flag != Flag::rst) acknowledge(end, data.empty() ? 1 : data.size());
+            if (!data.empty()) note_contact(end);
             end.arrived.push_back({flag, std::move(data)});
             flush(end);
         }
@@ -154,6 +171,7 @@ private:
         if (connect(*end.socket, reinterpret_cast<sockaddr*>(&address), size) < 0)
             return errno == EAGAIN ? plan(end, syn_again, [this](End& end) { call_listener(end); }) : reset(end, now());
         establish(end);
+        note_contact(end);
         send(end, Flag::syn_ack, now());
         watch(end);
         wake(end);

@@ -129,6 +129,10 @@ public:
         if (End* end = connections_.find(receiver)) end->has_gap = true;
     }
 
+    Time last_contact(int64_t machine, uint32_t host, uint32_t far_host, uint16_t port) {
+        return connections_.last_contact({machine, host, {far_host, port}});
+    }
+
     bool is_in_use(uint32_t host, uint16_t port) { return connections_.is_in_use({host, port}); }
     void cut_power(uint32_t host) { connections_.cut_power(host); }
     int64_t count_ends() { return connections_.count(); }

@@ -1,0 +1,110 @@
+"""Writes and reads for stores whose replicas may lag. In the end, each server must have each acknowledged write.
+
+Each write has a key of its own. Otherwise the next write would repair a replica that has missed one.
+"""
+
+import random
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from splitbrain.checkers.data_types.durability import SETTLE, durable_writes
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import SECOND
+
+from ..definition import catalogue
+from ..definition.generators import DONE, Context, Request, Step, Update, Wait
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+
+RECENT: Final = 10
+"""Reads during the faults choose among so many of the latest keys."""
+TRIES: Final = 5
+"""A client gives up its final reads after so many failures in a row, which are a second apart."""
+
+
+def calls(test: Test, random: random.Random) -> Calls:
+    """Clients are given the servers in turn, so the first ones make the final reads."""
+    system = catalogue.system(test.system, test.world, test.workload, test.options)
+    declared = system.database.groups if system.database else {}
+    servers = sum(not declared or declared[each].clients for each in system.deploy(test.servers, None).groups.values())
+    served = catalogue.served(system)
+    requests = _NewKeys(random, has_strings="kv" in served and "read_write" not in served)
+    return Calls(
+        faults=requests,
+        probes=(requests.probe, lambda: replace(requests.read, key="unwritten")),
+        final=_FinalReads(requests.read, requests.keys, readers=min(servers or 1, test.clients)),
+        settle=max(SETTLE, system.fault_model.liveness or 0),
+    )
+
+
+class _NewKeys:
+    """As many writes as reads. `keys` are those whose writes may have been acknowledged."""
+
+    def __init__(self, random: random.Random, *, has_strings: bool) -> None:
+        self.keys: list[Value] = []
+        self.read = Request("get" if has_strings else "read")
+        self._random = random
+        self._has_strings = has_strings
+        self._count = 0
+
+    def probe(self) -> Request:
+        """A write whose outcome this generator is not told."""
+        request = self._write()
+        self.keys.append(request.key)
+        return request
+
+    def next(self, context: Context) -> Step:
+        if self.keys and self._random.random() < 0.5:
+            return replace(self.read, key=self._random.choice(self.keys[-RECENT:]))
+        return self._write()
+
+    def update(self, update: Update) -> None:
+        if update.op.f != self.read.f and update.completion is not None and update.completion.outcome == "ok":
+            self.keys.append(update.op.key)
+
+    def _write(self) -> Request:
+        self._count += 1
+        key = f"k{self._count}"
+        return Request("put", key, str(self._count)) if self._has_strings else Request("write", key, self._count)
+
+
+class _FinalReads:
+    """Each of the first `readers` threads reads all keys."""
+
+    def __init__(self, read: Request, keys: Sequence[Value], readers: int) -> None:
+        self._read = read
+        self._keys = keys
+        self._next_try = dict.fromkeys(range(readers), 0)
+        self._done: Counter[int] = Counter()
+        self._failures: Counter[int] = Counter()
+
+    def next(self, context: Context) -> Step:
+        unfinished = [thread for thread in self._next_try if self._done[thread] < len(self._keys)]
+        readers = [thread for thread in unfinished if self._failures[thread] < TRIES]
+        free = [thread for thread in readers if thread in context.free]
+        if not free:
+            return Wait() if readers else DONE
+        thread = min(free, key=self._next_try.__getitem__)
+        if context.now < self._next_try[thread]:
+            return Wait(self._next_try[thread])
+        return replace(self._read, key=self._keys[self._done[thread]], thread=thread)
+
+    def update(self, update: Update) -> None:
+        if update.completion is None:
+            return
+        if update.completion.outcome == "ok":
+            self._done[update.thread] += 1
+            self._failures[update.thread] = 0
+        else:
+            self._failures[update.thread] += 1
+            self._next_try[update.thread] = update.completion.time + SECOND
+
+
+WORKLOAD = Workload(
+    name=catalogue.STALE_READS,
+    summary="reads may be stale, but each server must have each acknowledged write in the end",
+    calls=calls,
+    checkers=(durable_writes,),
+)

@@ -1,0 +1,49 @@
+"""Finds simulated servers that took no part in their cluster. That usually means a wrong peer address or join step."""
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import Final
+
+from ..tracer.contacts import Contacts, Route
+
+NAMED: Final = 3
+"""The number of failed addresses that are named for one server."""
+CHECK_PEERS: Final = "check the peer addresses and the join step"
+DECLARE_PORTS: Final = "each server has its own loopback, so declare peers at localhost with `localhost_ports`"
+
+
+def silence_warning(contacts: Contacts, machines: Mapping[str, int], groups: Mapping[str, str], began: int) -> str:
+    """A warning that names these servers and the addresses that nobody answered; "" if there are no such servers.
+
+    `machines` has the machine of each server, whose own traffic counts and not that of the adapter. A replica must have
+    had traffic since the clients `began`, because a rejected join is traffic too. For a server that is alone in its
+    group, such as a configuration master, traffic during the start is enough.
+    """
+    last_traffic = dict.fromkeys(machines, -1)
+    failed: dict[str, list[Route]] = {}
+    for server, machine in machines.items():
+        for route, time in contacts.routes(server):
+            if route.machine != machine:
+                continue
+            if time < 0:
+                failed.setdefault(server, []).append(route)
+            elif route.target != server and route.target in machines:
+                for each in (server, route.target):
+                    last_traffic[each] = max(last_traffic[each], time)
+    sizes = Counter(groups.values())
+    silent = [name for name, time in last_traffic.items() if time < (began if sizes[groups[name]] > 1 else 0)]
+    if len(machines) < 2 or not silent:
+        return ""
+    when = " after startup" if any(last_traffic[name] >= 0 for name in silent) else ""
+    attempts = [_attempts(server, routes) for server, routes in failed.items()]
+    tried_own_loopback = any(
+        route.target == server and route.address.startswith("127.") for server in failed for route in failed[server]
+    )
+    advice = DECLARE_PORTS if tried_own_loopback else CHECK_PEERS
+    return "; ".join((f"{', '.join(silent)} exchanged nothing with another server{when}", *attempts, advice))
+
+
+def _attempts(server: str, routes: list[Route]) -> str:
+    addresses = sorted(route.endpoint for route in routes)
+    more = f" and {len(addresses) - NAMED} more" if len(addresses) > NAMED else ""
+    return f"{server} tried {', '.join(addresses[:NAMED])}{more}, where nothing answered"

@@ -1,0 +1,21 @@
+// Hides the `__pycache__` folders of a project from its servers, so that Python always compiles the project's modules.
+//
+// Compiling a module leaves another heap than loading its bytecode. Later objects then have other addresses, and these
+// decide the order of sets, such as the tasks in `asyncio.as_completed`. A run would change whenever a cache appears.
+#pragma once
+#include "../namespaces.hpp"
+#include "../tracee.hpp"
+
+namespace tracer {
+
+inline const bool hides_bytecode = getenv("SPLITBRAIN_HIDES_BYTECODE");
+
+// Installed libraries keep their bytecode, which rarely changes and is slow to compile. So do the files of the run.
+inline bool is_hidden_bytecode(const Thread& thread, const std::string& path) {
+    auto has = [&](const char* part) { return path.find(part) != std::string::npos; };
+    if (!hides_bytecode || !has("/__pycache__/") || path[0] != '/' || !thread.node().stalls.is_server) return false;
+    auto kept = {"/lib/python", "/lib64/python", "/site-packages/", "/dist-packages/", "/src/splitbrain/", workspace};
+    return !thread.process.container && std::none_of(kept.begin(), kept.end(), has);
+}
+
+}  // namespace tracer

@@ -1,0 +1,51 @@
+"""Records which addresses each node has tried to reach, and when it last got through."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from ._native._tracer import Loop
+
+LOOPBACK_SIX: Final = "127.255.255.6"
+"""Stands for `::1` (_native/calls/addresses.hpp)."""
+
+
+class Route(NamedTuple):
+    """`machine` runs the calling program. `target` is the node behind `address`, or "" if that is outside the run."""
+
+    machine: int
+    target: str
+    address: str
+    port: int
+
+    @property
+    def endpoint(self) -> str:
+        return f"{'[::1]' if self.address == LOOPBACK_SIX else self.address}:{self.port}"
+
+
+class Contacts:
+    """`hosts` has the address of each node as a number. Times are those of the simulation."""
+
+    def __init__(self, loop: "Loop", hosts: dict[str, int]) -> None:
+        self._loop = loop
+        self._hosts = hosts
+        self._last_datagrams: defaultdict[str, dict[Route, int]] = defaultdict(dict)
+
+    def tried(self, node: str, route: Route) -> None:
+        self._last_datagrams[node].setdefault(route, -1)
+
+    def delivered_datagram(self, node: str, route: Route) -> None:
+        self._last_datagrams[node][route] = self._loop.now()
+
+    def routes(self, node: str) -> Iterator[tuple[Route, int]]:
+        """Each route that the node has tried, with the time of its last traffic, or -1 if it never got through."""
+        for route, last_datagram in self._last_datagrams[node].items():
+            far_host = self._hosts.get(route.target, 0)
+            last_packet = self._loop.last_contact(route.machine, self._hosts[node], far_host, route.port)
+            yield route, max(last_datagram, last_packet)
+
+    def partners(self, node: str, since: int) -> list[str]:
+        """The nodes that this one has called and exchanged data with since that time, the latest last."""
+        recent = sorted((time, route.target) for route, time in self.routes(node) if time >= since)
+        return [target for _, target in recent]

@@ -1,0 +1,85 @@
+"""Checks a key-value store that may return stale values, but must have every acknowledged write in the end.
+
+    write x 1 ─ ok     read x → null      heal ──── 30 s ────      read x → null
+                       (stale: allowed)                            (settled: a missing write)
+
+A read is *settled* if it begins `SETTLE` after the last fault and after the last write of its key. It must return a
+value that can be the last one. Times decide this and not a mark on the read, so a shrunk run cannot lose the wait.
+Any other read may return nothing, or the value of any write that has begun and has not failed.
+"""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Final
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.support.units import SECOND
+
+from ..checker import Budget, Checker
+from ..findings import ValueAnomaly, verdict
+from ..models.values import canonical
+from ..signatures import Signature, Signatures
+from ..verdict import Verdict
+
+SETTLE: Final = 30 * SECOND
+MISSING: Final = "acknowledged write is missing"
+UNWRITTEN: Final = "value nobody wrote"
+
+_WRITES: Final = ("write", "put")
+_ABSENT: Final = {"read": None, "get": ""}
+"""The result of each kind of read for a key without a value."""
+
+
+class _DurableWrites:
+    name = "durable-writes"
+
+    def signatures(self, history: History) -> Signatures:
+        return dict.fromkeys((*_WRITES, *_ABSENT), Signature())
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        writes: defaultdict[object, list[Operation]] = defaultdict(list)
+        for each in history.operations:
+            if each.f in _WRITES and each.outcome != "fail":
+                writes[canonical(each.key)].append(each)
+        has_healed = any(event.what == "heal" for event in history.nemesis)
+        calm_since = max((event.time for event in history.nemesis), default=0)
+
+        wrong: list[ValueAnomaly] = []
+        final_reads: dict[object, Operation] = {}
+        checked: set[int] = set()
+        for read in (each for each in history.operations if each.f in _ABSENT):
+            of_key = writes[canonical(read.key)]
+            last_change = max([calm_since, *(each.completed or each.invoked for each in of_key)])
+            is_settled = has_healed and read.invoked >= last_change + SETTLE
+            required = [each for each in of_key if each.outcome == "ok"] if is_settled else []
+            checked.update(each.index for each in required)
+            if is_settled:
+                final_reads[read.node, canonical(read.key)] = read
+            if read.outcome == "ok" and (anomaly := _anomaly_of(read, of_key, required)):
+                wrong.append(anomaly)
+
+        unknown = ""
+        if not checked:
+            unknown = f"no acknowledged write was read {SETTLE // SECOND} s after the faults"
+        elif failed := sum(read.outcome != "ok" for read in final_reads.values()):
+            unknown = f"{failed:,} of {len(final_reads):,} final reads failed, so a server may lack a write"
+        fine = f"the final reads found all {len(checked):,} acknowledged writes (stale reads are allowed)"
+        return verdict(self.name, wrong, fine, unknown=unknown)
+
+
+durable_writes: Checker = _DurableWrites()
+"""The checker of the workload `stale_reads`: `write` and `read`, or `put` and `get`."""
+
+
+def _anomaly_of(read: Operation, writes: Sequence[Operation], required: Sequence[Operation]) -> ValueAnomaly | None:
+    """`required` are the writes that must have taken effect. A write with an unknown outcome may do so at any time."""
+    sources = [each for each in writes if canonical(each.input) == canonical(read.output) and not read.precedes(each)]
+    if not sources and read.output not in (None, _ABSENT[read.f]):
+        return ValueAnomaly(UNWRITTEN, read.output, (read,))
+    if not required:
+        return None
+    latest = required[-1]
+    if all(each.outcome == "ok" and each.precedes(latest) for each in sources):
+        return ValueAnomaly(MISSING, latest.input, (latest, read))
+    return None

@@ -1,0 +1,93 @@
+"""Simulated stores with mistakes in their set-up, with peers at localhost, and with replicas that lag."""
+
+import pytest
+from lagging_store import Replicas
+from traced import needs_tracer
+
+from splitbrain import Fault, UsageError, run
+from splitbrain.bench.worlds.databases.localhost_ports import localhost_ports
+from splitbrain.checkers.data_types.durability import MISSING
+
+pytestmark = needs_tracer
+
+CUT = [Fault(family="partition", shape="isolate", on="n3", at="500ms", lasts="2s")]
+
+
+def simulated(name, **options):
+    return run(
+        f"lagging_store:{name}", **{"seed": 1, "faults": "none", "time": "3s", "rate": 10, "clients": 3} | options
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "tried", "advice"),
+    [
+        ("wrong_port", "198.18.0.2:7999, 198.18.0.3:7999", "peer addresses"),
+        ("undeclared_localhost", "127.0.0.1:7002, 127.0.0.1:7003", "localhost_ports"),
+    ],
+)
+def test_servers_that_never_reach_each_other_are_named(name, tried, advice):
+    warning = simulated(name, time="1s").record.warnings[0]
+    assert warning.startswith(f"n1, n2, n3 exchanged nothing with another server; n1 tried {tried}, where")
+    assert advice in warning
+
+
+@pytest.mark.slow
+def test_servers_without_reads_are_named():
+    [warning] = simulated("correct", rate=30).record.warnings
+    assert "reads went to n2, n3," in warning
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["correct", "localhost", "localhost_ipv6"])
+def test_a_backup_that_catches_up_passes_stale_reads(name):
+    result = simulated(name, workload="stale_reads", schedule=CUT)
+    assert (result.grade, result.record.warnings) == ("valid", ())
+    assert result.record.effects[0].count
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["drops", "localhost_drops"])
+def test_a_backup_that_misses_writes_fails_although_clients_follow_the_primary(name):
+    result = simulated(name, workload="stale_reads", schedule=CUT)
+    findings = [each for verdict in result.verdicts for each in verdict.details.get("findings", ())]
+    readers = {(each["anomaly"], result.history[each["operations"][-1]].node) for each in findings}
+    assert (result.grade, readers) == ("invalid", {(MISSING, "c2")})
+
+
+@pytest.mark.slow
+def test_a_server_that_is_paused_as_it_starts_does_not_hold_the_port_of_another():
+    schedule = [
+        Fault(family="kill", on="n2", at="200ms", lasts="100ms"),
+        Fault(family="pause", on="n2", at="301ms", lasts="2s"),
+        Fault(family="kill", on="n1", at="1s", lasts="100ms"),
+    ]
+    record = simulated("correct", schedule=schedule, beyond_tolerance=True).record
+    assert all(each.count for each in record.effects)
+    assert not record.crashes
+
+
+@pytest.mark.slow
+def test_a_failed_warm_up_quotes_the_exception(tmp_path):
+    with pytest.raises(UsageError) as raised:
+        simulated("raises", clients=1, directory=tmp_path / "run")
+    note = raised.value.__notes__[0]
+    assert note.startswith("n1 logged KeyError: 'DATA_FOLDER' (server.py:")
+    assert note.endswith("n1.log")
+
+
+def test_localhost_ports_count_up():
+    ports = localhost_ports(Replicas(localhost_ports=(7001, 8001)), ["n1", "n2"])
+    assert ports == {"n1": (7001, 8001), "n2": (7002, 8002)}
+
+
+@pytest.mark.parametrize("declared", [7001, "7001", (7001, 7002), (65535,), {"n1": (7001,)}, {"n1": 1, "n2": 2}])
+def test_bad_localhost_ports_are_refused(declared):
+    with pytest.raises(UsageError, match="localhost_ports"):
+        localhost_ports(Replicas(localhost_ports=declared), ["n1", "n2"])
+
+
+def test_localhost_ports_need_the_simulator():
+    with pytest.raises(UsageError, match="--world simulated"):
+        simulated("localhost", world="local")

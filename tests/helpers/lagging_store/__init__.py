@@ -1,0 +1,58 @@
+"""Adapters for server.py, a primary with asynchronous backups."""
+
+import json
+import sys
+from pathlib import Path
+
+from splitbrain import Database, Group, Refused, external
+
+SERVER = [sys.executable, "-S", str(Path(__file__).with_name("server.py"))]
+
+
+class Client:
+    """Stays with the server that has taken its last write."""
+
+    def __init__(self, sites):
+        self.sites = sites
+
+    def invoke(self, op):
+        for _ in self.sites:
+            with self.sites[0].connect() as link:
+                link.sendall(f"{op.f} {op.key} {op.input}\n".encode())
+                if (response := link.recv(99)) != b"backup":
+                    return json.loads(response)
+            self.sites.append(self.sites.pop(0))
+        raise Refused("no primary")
+
+
+class Replicas(Database):
+    ports = (7000,)
+    unknown = (json.JSONDecodeError,)
+    starts_within = "2s"
+
+    def __init__(self, bug="none", peer="{0.endpoint}", host="", **attributes):
+        self.bug, self.peer, self.host = bug, peer, host
+        vars(self).update(attributes)
+
+    def commands(self, site):
+        return [[*SERVER, self.bug, self.host, str(site.port), *map(self.peer.format, site.others * site.first)]]
+
+    def connect(self, site):
+        return Client([site, *site.others] if self.bug != "blocks" else [site.servers()[0]])
+
+
+def declare(*arguments, **attributes):
+    adapter = Replicas(*arguments, **attributes)
+    return external("lagging", "a lagging store", adapter, workloads=("read_write",), world="simulated", liveness="3s")
+
+
+correct = declare()
+drops = declare("drops")
+raises = declare("raises")
+blocks = declare("blocks")
+wrong_port = declare(peer="{0.address}:7999")
+undeclared_localhost = declare(peer="localhost:700{0.number}")
+localhost = declare(peer="localhost:{0.port}", host="127.0.0.1", localhost_ports=(7001,))
+localhost_ipv6 = declare(peer="::1:{0.port}", localhost_ports={"n1": (7000,), "n2": (50052,), "n3": (9000,)})
+localhost_drops = declare("drops", "localhost:{0.port}", "127.0.0.1", localhost_ports=(7001,))
+grouped = declare(groups={"p": Group(1), "b": Group(3, clients=False)})
