@@ -20,6 +20,8 @@ from splitbrain.reports.failure import cause, first_sign
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.server_record import ServerRecord
+from splitbrain.reports.trace.schema import Trace
+from splitbrain.reports.trace.storage import TRACE, trace_bytes
 from splitbrain.support.interrupts import PRESSES
 
 from .definition.test import run_id
@@ -183,6 +185,7 @@ class Keeper:
         played: Played,
         servers: ServerRecord | None,
         checkers: Sequence[Checker],
+        trace: Trace | None,
     ) -> None:
         """Write everything else, what matters most first. Ctrl-C ends that."""
         if self._place is None:
@@ -204,6 +207,8 @@ class Keeper:
             page = render(record, played.history, judged.verdicts, servers, run_id=name, checkers=checkers)
             self._write(lambda place: place.write(REPORT, page))
             self._write(lambda place: place.write_lines(FAULTS, rows))
+            if trace is not None:
+                self._write(lambda place: place.write_bytes(TRACE, [trace_bytes(trace)]))
             if servers is not None:
                 self._write(lambda place: place.write_lines(SERVERS, [servers]))
             self._write(lambda place: place.write_logs(world.logs))

@@ -1,17 +1,22 @@
-"""The few lines that the terminal shows of one run by default: one counterexample, its story, and the verdict."""
+"""The few lines that the terminal shows of one run by default: one counterexample, its key events, and the verdict."""
 
 import re
 from collections.abc import Callable, Sequence, Set
 from typing import Final
 
-from .record import RunRecord
+from .record import EXACT_REPLAY, RunRecord
+from .story.story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
+from .trace.schema import ESSENTIAL
+from .trace.table import conclusion_lines, table_lines
 from .violation import HANDOUT, Violation
-from .words import clipped, counted, plain
+from .words import clipped, counted, either, plain
 
 PASS_ROWS: Final = 5
-FAILURE_ROWS: Final = 29
+FAILURE_ROWS: Final = 24
 """The rows of the screen for a run that passed, and for any other run. One more row says that it is running."""
+FEWEST_EVENTS: Final = 8
+"""So many key events are shown even if they do not fit."""
 SHORT: Final = 5
 """Evidence of so few lines is never cut."""
 
@@ -33,6 +38,8 @@ def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
         reason = violation.kind + ("" if violation.key is None else f" on key {violation.key}")
         is_named = violation.found_by == "linearizable" and violation.kind != "not linearizable"
         reason = f"not linearizable: {reason}" if is_named else reason
+    if violation.name not in reason:  # Campaigns and reports know the failure by this name.
+        reason += f" [{violation.name}]"
     return Line(f"{record.grade.upper()}  {reason}", TONES[record.grade], verdict=True)
 
 
@@ -46,13 +53,16 @@ def subject(record: RunRecord) -> str:
     )
 
 
-def again_lines(record: RunRecord) -> list[Line]:
-    """The command that repeats a run. For a failure it comes with what it promises."""
+def again_lines(record: RunRecord, original: RunRecord | None = None) -> list[Line]:
+    """The command that reruns the displayed run, and that of the `original` run from which it was shrunk."""
     if not record.command:
         return []
     if record.grade == "valid":
         return [Line(f"Again: {record.command}", "command")]
-    return [Line(f"This {record.again}:", "dim"), Line(f"  {record.command}", "command")]
+    before = [] if original is None else [Line(f"Original: {original.command}", "command")]
+    if record.again == EXACT_REPLAY:
+        return [Line(f"Reproduce: {record.command}", "command"), *before]
+    return [Line(f"This {record.again}:", "dim"), Line(f"  {record.command}", "command"), *before]
 
 
 def warning_lines(warnings: Sequence[str], room: int, rows: Rows) -> list[Line]:
@@ -65,27 +75,38 @@ def warning_lines(warnings: Sequence[str], room: int, rows: Rows) -> list[Line]:
     return _more_warnings(len(lines), "warning")
 
 
-def counterexample(record: RunRecord, violation: Violation, room: int, rows: Rows) -> list[Line]:
-    """A violation with its evidence and its story, in `room` rows if that is possible.
+def counterexample(record: RunRecord, violation: Violation, room: int, rows: Rows, width: int) -> list[Line]:
+    """A violation, the table of its key events and the conclusions, in `room` rows if that is possible.
 
-    The evidence is cut from its start, and then the notes of the story go. The wrong answer, the operation that it
-    contradicts and the steps of the story always stay.
+    The table replaces the evidence of a wrong response whose expected values are known. Other evidence is cut from its
+    start, but the wrong response and the operation that it contradicts always stay.
     """
+    story = record.story or Story(sentences=())
     first, *evidence = violation_lines(violation)
+    if violation.allowed and any(step.is_failure for step in story.sentences):
+        first, evidence = Line(_expected_and_actual(violation), "bad"), []
     findings = [line for line in finding_lines(record) if violation.sentence not in line.text][:1]
-    beside = [*findings, *place_lines(record)]
-    story = [Line(f"  {text}") for text in record.story.lines()] if record.story else []
-    steps = story[: len(record.story.sentences)] if record.story else []
-    spare = [place for place in range(len(evidence)) if place not in violation.crux] if len(evidence) > SHORT else []
-    for cut in range(max(0, len(spare) - room), len(spare) + 1):
-        lines = [first, *_without(evidence, set(spare[:cut])), *beside, *_story(story)]
-        if sum(map(rows, lines)) <= room:
+    conclusions = [*findings, *place_lines(record), *conclusion_lines(story)]
+    room -= sum(map(rows, (first, *conclusions))) + bool(story.sentences)
+    least = max(FEWEST_EVENTS, sum(step.rank == ESSENTIAL for step in story.sentences))
+    evidence = _shortened(evidence, violation.crux, room - min(least, len(story.sentences)), rows)
+    most = max(least, room - sum(map(rows, evidence)))
+    return [first, *evidence, *table_lines(story, record.started_at, width, most), *conclusions]
+
+
+def _expected_and_actual(violation: Violation) -> str:
+    """For example `Stale read on x: expected 1, got null`."""
+    anomaly = violation.kind[:1].upper() + violation.kind[1:]
+    where = "" if violation.key is None else f" on {violation.key}"
+    return f"{anomaly}{where}: expected {either(violation.allowed)}, got {violation.answered}"
+
+
+def _shortened(evidence: list[Line], crux: Sequence[int], room: int, rows: Rows) -> list[Line]:
+    spare = [place for place in range(len(evidence)) if place not in crux] if len(evidence) > SHORT else []
+    for cut in range(max(0, len(spare) - room), len(spare)):
+        if sum(map(rows, lines := _without(evidence, set(spare[:cut])))) <= room:
             return lines
-    return [first, *_without(evidence, set(spare)), *beside, *_story(steps)]
-
-
-def _story(lines: Sequence[Line]) -> list[Line]:
-    return [Line(""), Line("How it came about:", "strong"), *lines] if lines else []
+    return _without(evidence, set(spare))
 
 
 def _without(lines: Sequence[Line], cut: Set[int]) -> list[Line]:

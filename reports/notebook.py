@@ -18,11 +18,11 @@ from .colours import FAULT, OUTCOMES
 from .explain import around, explain
 from .faults import Span, spans
 from .judged_run import JudgedRun
-from .picture import picture_of
 from .record import RunRecord
 from .templating import render_template
 from .timeline import Axis
 from .times import format_of
+from .trace.table import conclusion_lines, milliseconds
 from .words import label
 
 MOST: Final = 60
@@ -46,7 +46,7 @@ def verdict_html(verdict: Verdict, history: History | None) -> str:
 
 
 def run_html(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> str:
-    """The grade of the run, the story of a failure with its picture, the evidence, and the command that repeats it."""
+    """The grade of the run, the key events of a failure, the evidence, and the command that repeats it."""
     story, violation = record.story, JudgedRun(record, history, verdicts).violation
     evidence = "".join(_evidence(verdicts, history, record.started_at))
     again = f"<p><code>{escape(record.command)}</code></p>" if record.command else ""
@@ -54,9 +54,11 @@ def run_html(record: RunRecord, verdicts: Sequence[Verdict], history: History) -
         return f"<div>{_heading(record.grade, record.sentence)}{evidence}{again}</div>"
     told = render_template(
         "notebook.html",
-        story=story,
-        picture=picture_of(story, violation, spans(history.nemesis)),
-        clock=format_of(history, record.started_at),
+        steps=story.sentences,
+        lanes=sorted({node for step in story.sentences for node in step.as_row.nodes}),
+        conclusions=conclusion_lines(story),
+        origin=record.started_at,
+        milliseconds=milliseconds,
     )
     folded = f"<details><summary>Evidence</summary>{evidence}</details>" if evidence else ""
     return f"<div>{_heading(record.grade, f'{violation.heading}: {violation.title}')}{told}{folded}{again}</div>"

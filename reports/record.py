@@ -15,6 +15,9 @@ from .tested import Tested
 
 Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]
 
+EXACT_REPLAY = "replays it exactly"
+"""The value of `RunRecord.again` for a command that needs no caveat."""
+
 
 class Size(NamedTuple):
     """The numbers of the operations of a run, of its faults that began, and of its servers."""

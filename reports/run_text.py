@@ -9,16 +9,17 @@ from splitbrain.nemesis.effects import sentence
 from .explain import explain
 from .record import RunRecord
 from .summary import headline
+from .trace.table import story_text
 from .words import printable
 
 
 def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> Iterator[str]:
-    """The verdict, and for a failure the operations that show it and how it came about."""
+    """The verdict, and for a failure the operations that show it and its key events."""
     yield printable(headline(record).text)
     yield from (f"  {printable(line)}" for crash in record.crashes if not crash.excuse for line in crash.traceback)
     for verdict in verdicts:
         yield from (f"  {printable(line)}" for line in explain(verdict, history, record.started_at))
     if record.story is not None and record.story.sentences:
-        yield from ("", "How it came about:", *(f"  {printable(line)}" for line in record.story.lines()))
+        yield from ("", "Key events:", *story_text(record.story, record.started_at))
     elif record.grade != "valid":
         yield from (f"  {printable(sentence(effect))}" for effect in record.effects if effect.count)

@@ -9,7 +9,7 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 
 from .times import TimeFormat
-from .words import counted, duration, plain
+from .words import clipped, counted, duration, plain
 
 if TYPE_CHECKING:
     from rich.text import Text
@@ -59,7 +59,11 @@ def headline(record: "RunRecord") -> Line:
 
 
 def details(
-    record: "RunRecord", history: History, verdicts: Sequence[Verdict], smallest: "JudgedRun | None" = None
+    record: "RunRecord",
+    history: History,
+    verdicts: Sequence[Verdict],
+    smallest: "JudgedRun | None" = None,
+    width: int = 120,
 ) -> tuple[Line, ...]:
     """The run in words, after its grade. If it was shrunk, the story is that of the `smallest` run."""
     return (
@@ -73,7 +77,7 @@ def details(
         *_operations(history),
         *_faults(record, history),
         *(Line(f"warning: {plain(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
-        *(story_lines(record) if smallest is None else _smallest(smallest, record.size(len(history)))),
+        *(story_lines(record, width) if smallest is None else _smallest(smallest, record.size(len(history)), width)),
         *_again(record if smallest is None else record.before_shrinking()),
     )
 
@@ -97,7 +101,7 @@ def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
 def violation_lines(violation: "Violation") -> Iterator[Line]:
     """The violation, its evidence, and the answers that would have been right."""
     yield Line(f"{violation.heading}: {plain(violation.sentence, 1_000)}", "bad")
-    yield from (Line(f"  {text}") for text in (*violation.evidence, violation.expected) if text)
+    yield from (_evidence_line(text) for text in (*violation.evidence, violation.expected) if text)
 
 
 def finding_lines(record: "RunRecord") -> Iterator[Line]:
@@ -108,16 +112,18 @@ def finding_lines(record: "RunRecord") -> Iterator[Line]:
         yield Line(f"{finding.title} ({where}): {plain(finding.sentence, 1_000)}", "bad")
 
 
-def story_lines(record: "RunRecord") -> Iterator[Line]:
-    """The numbered steps of the story, and the faults that it needs."""
-    if record.story is not None and (lines := list(record.story.lines())):
-        yield Line("")
-        yield Line("How it came about:", "strong")
-        yield from (Line(f"  {text}") for text in lines)
+def story_lines(record: "RunRecord", width: int) -> Iterator[Line]:
+    """The table of key events, and the conclusions."""
+    if record.story is not None:
+        from .trace.table import conclusion_lines, table_lines
+
+        yield from (Line(""), Line("Key events:", "strong"))
+        yield from table_lines(record.story, record.started_at, width)
+        yield from conclusion_lines(record.story)
 
 
 def event_lines(record: "RunRecord") -> Iterator[Line]:
-    """The events of the story with their state changes, and below each the lines of code that ran."""
+    """The events in `results.json`, for a run without a stored trace. Releases up to 0.7 stored none."""
     story, clock = record.story, TimeFormat(record.started_at, 4)
     if story is None or not story.events:
         return
@@ -133,12 +139,16 @@ def event_lines(record: "RunRecord") -> Iterator[Line]:
             earlier = first.setdefault(event.code, event.time)
             code = event.code if earlier == event.time or len(event.code) < 30 else f"as at {clock.at(earlier)}"
             yield Line(f"  {'':{len(when)}}    {code}", "dim")
-    for trail in story.trails:
-        yield from (Line(""), Line(f"{trail.heading} (a search for bytes can miss or mistake a value):", "strong"))
-        yield from (Line(f"  {text}") for text in trail.lines)
     if story.states:
         yield from (Line(""), Line("The variables of the servers in the end:", "strong"))
         yield from (Line(f"  {text}") for text in story.states)
+
+
+def trail_lines(record: "RunRecord") -> Iterator[Line]:
+    """Where the values of the counterexample were seen in the transfers and files of external programs."""
+    for trail in record.story.trails if record.story else ():
+        yield from (Line(""), Line(f"{trail.heading} (a search for bytes can miss or mistake a value):", "strong"))
+        yield from (Line(f"  {text}") for text in trail.lines)
 
 
 def paint(lines: Sequence[Line]) -> "Text":
@@ -161,16 +171,20 @@ def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]
         yield Line("")
         first, *rest = explanation.lines()
         yield Line(f"{explanation.anomaly}: {first}", "bad")
-        yield from (Line(f"  {text}") for text in rest)
+        yield from map(_evidence_line, rest)
     if len(found) > MOST_EVIDENCE:
         yield Line(f"  … and evidence for {counted(len(found) - MOST_EVIDENCE, 'more key')} in the report", "dim")
 
 
-def _smallest(run: "JudgedRun", recorded: "Size") -> Iterator[Line]:
+def _evidence_line(text: str) -> Line:
+    return Line(f"  {text}", "bad" if text.startswith("> ") else "plain")
+
+
+def _smallest(run: "JudgedRun", recorded: "Size", width: int) -> Iterator[Line]:
     yield from shrunk_lines(run.size, recorded)
     if run.violation is not None:
         yield from violation_lines(run.violation)
-    yield from story_lines(run.record)
+    yield from story_lines(run.record, width)
 
 
 def _beyond(record: "RunRecord") -> Iterator[Line]:
@@ -215,8 +229,8 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     rows = [("faults", "on", "active", "effect")]
     for effect in record.effects[:MOST_FAULTS]:
         what = effect.done + (f" ({effect.downgraded})" if effect.downgraded else "")
-        on = plain(effect.detail) or ", ".join(effect.targets) or "–"
-        rows.append((f"{effect.unit} {effect.family}", on, clock.between(effect.started, effect.stopped), what))
+        on = clipped(effect.detail, 80) or ", ".join(effect.targets) or "–"
+        rows.append((f"{effect.family} #{effect.unit}", on, clock.between(effect.started, effect.stopped), what))
     yield Line("")
     for position, text in enumerate(_aligned(rows, left=4)):
         yield Line(f"  {text}", "dim" if position == 0 else "plain")

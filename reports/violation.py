@@ -89,9 +89,7 @@ def _described(failure: Failure, run: Graded) -> Violation:
 
 
 def _proven(verdict: Verdict, run: Graded) -> Violation:
-    """If several keys have a wrong answer, it is the one that the story tells."""
-    told = {each.operation for each in run.record.story.sentences} if run.record.story else set()
-    evidence = min(verdict.evidence, key=lambda each: each.culprit not in told)
+    evidence = verdict.evidence[0]
     (words,) = explanations(replace(verdict, evidence=(evidence,)), run.history, run.record.started_at)
     sentence, *lines = words.lines()
     violation = _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)

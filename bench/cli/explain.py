@@ -8,8 +8,9 @@ import click
 from msgspec.structs import replace
 
 from splitbrain.checkers.checker import budget_of
-from splitbrain.errors import RunDirectoryError, SplitbrainError
+from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
+from splitbrain.reports.record import RunRecord
 from splitbrain.reports.summary import (
     Line,
     event_lines,
@@ -18,8 +19,12 @@ from splitbrain.reports.summary import (
     place_lines,
     shrunk_lines,
     story_lines,
+    trail_lines,
     violation_lines,
 )
+from splitbrain.reports.trace.listing import Filter, listing
+from splitbrain.reports.trace.storage import read_trace
+from splitbrain.reports.trace.table import conclusion_lines
 from splitbrain.reports.words import printable
 
 from ..aftermath import Aftermath
@@ -44,11 +49,14 @@ from .common_options import runs_dir, shrinking
 from .help import Command
 from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
+from .option_types import length
 from .recorded_runs import recorded_here, repeated, with_present_command
 from .run_output import brief, explain_hint, shrink_hint, shrunk
 from .simulator_hint import simulator_hint
-from .terminal import reporter, show, shown_path
+from .terminal import reporter, show, shown_path, table_width
 from .verbosity import verbosity, verbosity_options
+
+KEY_EVENTS: Final = Filter()
 
 LEAST_RUNS: Final = 1.5
 """Shrinking costs at least as much as so many runs: a repeat, a short trial, and the repeat of that trial."""
@@ -58,16 +66,31 @@ LEAST_RUNS: Final = 1.5
     cls=Command,
     examples=(
         "splitbrain explain",
+        "splitbrain explain --all --node s1 --since 120ms --until 160ms",
         "splitbrain explain runs/default/c8dfa8ae7e38 --json",
     ),
 )
 @click.argument("recorded", metavar="[RUN]", required=False)
+@click.option("--all", "every", is_flag=True, help="List every event and every change, not only the key events.")
+@click.option("--node", "nodes", multiple=True, metavar="NODE", help="List only this node's events. Can be repeated.")
+@click.option("--key", "keys", multiple=True, metavar="KEY", help="List only events with this key. Can be repeated.")
+@length("--since", help="List only events from this time on, such as 120ms.", may_be_zero=True)
+@length("--until", help="List only events up to this time.", may_be_zero=True)
 @shrinking
 @jobs_option()
 @runs_dir
 @verbosity_options
 @json_option
-def command(recorded: str | None, shrink_seconds: float, runs_dir: Path) -> Output:
+def command(
+    recorded: str | None,
+    every: bool,
+    nodes: tuple[str, ...],
+    keys: tuple[str, ...],
+    since: int | None,
+    until: int | None,
+    shrink_seconds: float,
+    runs_dir: Path,
+) -> Output:
     """Explain why RUN failed: the violation, the faults that it needs, and the events with their state changes.
 
     RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure.
@@ -75,10 +98,15 @@ def command(recorded: str | None, shrink_seconds: float, runs_dir: Path) -> Outp
     run that has not had this --shrink-time yet is then shrunk, and the smaller run is explained too. The
     exit code is that of the run.
     """
-    return explain_run(choose_run(recorded, runs_dir), shrink_seconds, events=True)
+    if since is not None and until is not None and since > until:
+        raise UsageError("--since is later than --until: swap them")
+    wanted = Filter(all=every, nodes=nodes, keys=keys, since=since, until=until)
+    return explain_run(choose_run(recorded, runs_dir), shrink_seconds, events=True, wanted=wanted)
 
 
-def explain_run(directory: Path, shrink_seconds: float, *, events: bool, spare: int = 0) -> Output:
+def explain_run(
+    directory: Path, shrink_seconds: float, *, events: bool, spare: int = 0, wanted: Filter = KEY_EVENTS
+) -> Output:
     """Show the explanation of a kept run. Without `events`, it names the command that lists the events.
 
     `spare` is the number of rows that the caller prints besides.
@@ -95,7 +123,7 @@ def explain_run(directory: Path, shrink_seconds: float, *, events: bool, spare: 
         files += simulator_hint(test, results.record)
         files += [Line(f"Report: {path / REPORT}", "dim")] if (path / REPORT).exists() else []
         if verbosity() == "verbose" or (events and verbosity() == "normal"):
-            show([*_lines(results, smallest, events), *files, *remarks])
+            show([*_lines(path, results, smallest, wanted if events else None), *files, *remarks])
         else:
             show(brief(results, smallest, remarks, files, spare=spare))
 
@@ -179,8 +207,8 @@ def _how_it_differs(path: Path, repeat: RunResult) -> str:
     return " ".join((what, *where, f"`{replay_command(path)}` shows more."))
 
 
-def _lines(results: Results, smallest: Results | None, events: bool) -> Iterator[Line]:
-    yield headline(results.record)
+def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filter | None) -> Iterator[Line]:
+    yield headline((smallest or results).record)
     yield Line(f"  {'; '.join(f'{name} {value}' for name, value in results.record.facts)}", "dim")
     shown = smallest or results
     yield from (Line(""),) if shown.size == results.size else shrunk_lines(shown.size, results.size)
@@ -192,8 +220,26 @@ def _lines(results: Results, smallest: Results | None, events: bool) -> Iterator
             yield from violation_lines(shown.violation)
             yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
         yield from place_lines(shown.record)
-        yield from story_lines(shown.record)
-        yield from event_lines(shown.record) if events else ()
+        if wanted is None:
+            yield from story_lines(shown.record, table_width())
+        else:
+            yield from _events(path / SMALLEST if smallest else path, shown.record, wanted)
     yield Line("")
     yield Line(f"This {shown.record.again}:", "dim")
     yield Line(f"  {shown.record.command}", "command")
+
+
+def _events(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line]:
+    trace = read_trace(directory)
+    if trace is None:
+        if wanted != KEY_EVENTS:
+            raise UsageError(f"{directory} has no trace to filter: record one with `{replay_command(directory)}`")
+        yield from (*story_lines(record, table_width()), *event_lines(record))
+    else:
+        names = [node.name for node in trace.nodes]
+        if unknown := [node for node in wanted.nodes if node not in names]:
+            raise UsageError(f"--node: this run has no node {unknown[0]!r}; it has {', '.join(names)}")
+        yield from conclusion_lines(record.story) if record.story else ()
+        yield from (Line(""), *listing(trace, wanted, table_width()))
+    if wanted == KEY_EVENTS:
+        yield from trail_lines(record)

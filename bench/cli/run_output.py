@@ -27,7 +27,7 @@ from ..worlds.choice import kind_of_test
 from .commands import keep_failing
 from .jobs import jobs
 from .simulator_hint import simulator_hint
-from .terminal import Reporter, announce, height, reporter, rows, show, shown_path
+from .terminal import Reporter, announce, reporter, rows, show, shown_path, table_width
 from .verbosity import verbosity
 
 ADVICE: Final = {
@@ -110,7 +110,7 @@ def run_and_show(
     with suppress(KeyboardInterrupt):
         remarks += _losses(result)
         if verbose:
-            whole_run = details(result.record, result.history, result.verdicts, smallest)
+            whole_run = details(result.record, result.history, result.verdicts, smallest, table_width())
             show((*whole_run, *remarks, Line(""), *_files(result)))
         else:
             results = results_of(result.record, result.history, result.verdicts)
@@ -133,9 +133,9 @@ def brief(
     excuses = [Line(text, "unsure", verdict=True) for text in record.warnings if text.startswith(EXCUSED)]
     if verbosity() == "quiet":
         return [*excuses, Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
-    again = digest.again_lines(record if shown.size == results.size else record.before_shrinking())
+    again = digest.again_lines(record) if shown.size == results.size else digest.again_lines(shown.record, record)
     end = [*excuses, *remarks, verdict, *again, *files]
-    screen = digest.PASS_ROWS if record.grade == "valid" else max(digest.FAILURE_ROWS, height() - 2)
+    screen = digest.PASS_ROWS if record.grade == "valid" else digest.FAILURE_ROWS
     room = screen - spare - sum(map(rows, end))
     warnings = (*(text for text in record.warnings if not text.startswith(EXCUSED)), *warnings)
     if shown.violation is None:
@@ -143,7 +143,13 @@ def brief(
     sizes = [] if shown.size == results.size else [Line(f"{shrinkage(shown.size, results.size)}:", "dim")]
     warned = digest.warning_lines(warnings, 3, rows)
     room -= sum(map(rows, (*sizes, *warned))) + 1
-    return [*sizes, *digest.counterexample(shown.record, shown.violation, room, rows), Line(""), *warned, *end]
+    return [
+        *sizes,
+        *digest.counterexample(shown.record, shown.violation, room, rows, table_width()),
+        Line(""),
+        *warned,
+        *end,
+    ]
 
 
 def shrunk(
@@ -174,7 +180,7 @@ def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
 def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
     """The line that names `splitbrain explain`, if that command has more to show."""
     has_events = record.story is not None and record.story.events
-    return [Line(f"Events and state changes: {replay_command(directory, 'explain')}", "dim")] if has_events else []
+    return [Line(f"Details: {replay_command(directory, 'explain')}", "dim")] if has_events else []
 
 
 def _losses(result: RunResult) -> list[Line]:

@@ -213,11 +213,9 @@ def rows(line: Line) -> int:
     return sum(len(part.text) // (width() + 1) + 1 for part in folded(line))
 
 
-def height() -> int:
-    """The number of rows of the terminal; 0 if the output goes elsewhere."""
-    from shutil import get_terminal_size
-
-    return get_terminal_size().lines if sys.stdout.isatty() else 0
+def table_width() -> int:
+    """The number of columns to which the rows of a table are cut. A file has more room than most terminals."""
+    return width() if sys.stdout.isatty() or "COLUMNS" in os.environ else 120
 
 
 def width() -> int:

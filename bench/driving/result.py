@@ -36,6 +36,7 @@ def record_of(
     interrupted: str,
     warnings: Sequence[str],
     watch: Watch | None,
+    servers: int,
 ) -> RunRecord:
     """All that reports say of a run, once its history was judged; `interrupted` says what ended it before its time."""
     test, played = measured.test, measured.played
@@ -61,7 +62,7 @@ def record_of(
     return RunRecord(
         grade=grade,
         sentence=sentence,
-        facts=(*facts(test), *played.world.facts),
+        facts=(*facts(test, servers), *played.world.facts),
         command=command(test),
         again="runs the same test again" if played.interrupted else again(test, played.world.trace),
         healed_at=summary.healed_at,

@@ -8,7 +8,7 @@ from splitbrain.errors import ContractError, UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.record import RunRecord
-from splitbrain.reports.story.steps import Step
+from splitbrain.reports.trace.steps import Step
 
 from ..definition.test import Test
 from ..driving.preparation import prepare
@@ -31,7 +31,7 @@ def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int
             f"happens_before() repeats the run, and the repeat of {test.system} differed: "
             "`splitbrain replay` of a kept run shows where"
         )
-    return _graph(world.steps)
+    return _graph(world.observed.steps)
 
 
 def _graph(steps: Iterable[Step]) -> "nx.DiGraph[int]":

@@ -8,9 +8,8 @@ from msgspec.structs import replace
 from splitbrain.histories.history import History
 from splitbrain.reports.server_record import RoleSpan, ServerRecord, role_spans
 from splitbrain.reports.story.contacts import Contacts
-from splitbrain.reports.story.steps import Step
-from splitbrain.reports.story.trace import HANDLED
 from splitbrain.reports.story.transfer import Transfer
+from splitbrain.reports.trace.steps import HANDLED, Step
 
 
 def servers_of(

@@ -8,7 +8,6 @@ from splitbrain.reports.record import Finding
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.story.ending import Repeats, ended
 from splitbrain.reports.story.fault_steps import Hit
-from splitbrain.reports.story.lost_changes import with_lost_changes
 from splitbrain.reports.story.story import Story
 from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.traffic.selection import Selection
@@ -18,7 +17,6 @@ from .assertions import story_of_assertion
 from .checks import selection_of, story_of_check
 from .connections import story_of_servers
 from .failed_run import FailedRun as FailedRun
-from .messages import story_of
 from .missed_write import faults_around, missed_write
 from .traffic import with_traffic
 
@@ -45,6 +43,4 @@ def _draft(
         if selection is not None and (selection.chosen or not finding.is_assertion):
             return story_of_check(run, finding, faults, selection)
         return story_of_assertion(run, finding, faults)
-    if not run.traffic.transfers and (story := story_of(run.played, run.events, run.verdicts)):
-        return with_lost_changes(story, faults)
     return story_of_servers(run, failure, faults, missed)

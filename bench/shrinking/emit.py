@@ -16,6 +16,7 @@ from splitbrain.nemesis.plan import Aim, Outline, Plan, Stalls
 from splitbrain.nemesis.scene import Scene
 from splitbrain.reports.explain import explain
 from splitbrain.reports.failure import failure_of
+from splitbrain.reports.trace.table import story_text
 from splitbrain.reports.words import printable
 from splitbrain.support.units import SHORTEST, UNITS
 from splitbrain.systems.running.names import is_compose_file
@@ -118,13 +119,15 @@ def _by_name(test: Test) -> bool:
 
 
 def _docstring(result: RunResult) -> str:
-    """What is wrong, what shows it, and how it came about."""
+    """What is wrong, what shows it, and the key events."""
     record = result.record
     sentence = record.sentence if record.grade == "crashed" else f"{record.sentence[:1].upper()}{record.sentence[1:]}"
     first, rest = _summary(f"{sentence}.")
     shown = [line for verdict in result.verdicts for line in explain(verdict, result.history, record.started_at)]
-    told = record.story.lines() if record.story is not None and record.story.sentences else ()
-    parts = ([first], [rest] if rest else [], shown, ["How it came about:", *told] if told else [])
+    told = (
+        story_text(record.story, record.started_at, LINE) if record.story is not None and record.story.sentences else ()
+    )
+    parts = ([first], [rest] if rest else [], shown, ["Key events:", *told] if told else [])
     text = "\n\n".join("\n".join(line for long in part for line in _wrapped(printable(long))) for part in parts if part)
     return text.replace("\\", "\\\\").replace('"""', r"\"\"\"") + ("\n" if "\n" in text else "")
 

@@ -32,6 +32,11 @@ class Row(NamedTuple):
         return f"{event} ⇒ {self.effect}" if self.effect else event
 
     @property
+    def nodes(self) -> list[str]:
+        """The node, or the sender and the receiver."""
+        return [] if self.place in ("", NEMESIS) else self.place.split(" → ")
+
+    @property
     def line(self) -> str:
         return f"{self.place}: {self.text}" if self.place else self.text
 

@@ -24,9 +24,6 @@ from .schema import Json
 _LARGEST_EXACT: Final = 2**53
 """JavaScript rounds larger numbers."""
 
-_ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
-"""Addresses differ between equal runs."""
-
 _ESCAPE_OR_WORD: Final = re.compile(r"\\+[nrt]|(\w+)")
 
 
@@ -46,7 +43,17 @@ def encode(value: Any) -> Json:
         return {segment(key): encode(item) for key, item in value.items()}
     if isinstance(value, set | frozenset):
         return {"$set": [encode(item) for item in sorted(value, key=repr)]}
-    return {"$raw": value.name if isinstance(value, Enum) else encodable(_ADDRESS.sub("", repr(value)))}
+    return {"$raw": value.name if isinstance(value, Enum) else encodable(without_addresses(repr(value)))}
+
+
+def without_addresses(representation: str) -> str:
+    """The addresses of objects differ between equal runs."""
+    return re.sub(r" at 0x[0-9a-fA-F]+", "", representation)
+
+
+def payload_text(data: bytes, limit: int = 2_000) -> str:
+    """The first bytes of a payload as text, with escapes for other bytes."""
+    return data[:limit].decode(errors="backslashreplace") + "…" * (len(data) > limit)
 
 
 def segment(key: object) -> str:

@@ -15,7 +15,7 @@ from ..raft.replica import RaftReplica
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many
 from .bugs import PLANTED
 from .client import ShardClient
-from .configuration import FIRST, Configuration, after
+from .configuration import FIRST, Configuration, after, shard_of
 from .invariants import MONITORS
 from .logs import Log
 from .master import MasterServer
@@ -52,6 +52,7 @@ def deploy(servers: int, bug: str | None, replica: type[Log] = PaxosReplica) -> 
             **{name: group for group, names in groups.items() for name in names},
         },
         client=partial(ShardClient, masters, groups),
+        shard_path=lambda key: ("store", "shards", shard_of(key)),
     )
 
 

@@ -6,6 +6,7 @@ from typing import Final
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from splitbrain.reports.summary import violation_lines
+from splitbrain.reports.trace.table import story_text
 from splitbrain.reports.words import plain, printable
 
 from ..counting.causes import Cause
@@ -82,8 +83,8 @@ def _example(cause: Cause) -> Iterator[str]:
     shown = cause.explanation
     if shown.results is not None and shown.results.violation is not None:
         yield from (line.text for line in violation_lines(shown.results.violation))
-    if shown.story is not None:
-        yield from shown.story.lines()
+    if shown.results is not None and shown.story is not None:
+        yield from story_text(shown.story, shown.results.record.started_at)
     yield shown.first_command + (" # before shrinking" if shown.is_shrunk else "")
     if shown.report is not None:
         yield f"Report: {shown.report}"

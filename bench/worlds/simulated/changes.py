@@ -7,14 +7,14 @@ from typing import Any, Final
 
 import msgspec
 
-from splitbrain.reports.story.steps import ABSENT, Change, FieldTuple
+from splitbrain.reports.trace.steps import ABSENT, Change, FieldTuple
+from splitbrain.reports.trace.values import without_addresses
 
 DEEPEST: Final = 8
 """How far inside of a node's attributes changes are told apart."""
 
 _SIMPLE: Final = frozenset({int, float, str, bytes, bool, type(None)})
-_PLAIN: Final = (int, float, str, bytes, Enum, msgspec.Struct)
-"""What is kept as it is: messages cannot be changed."""
+_PLAIN: Final = (int, float, str, bytes, Enum)
 
 
 def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
@@ -25,6 +25,10 @@ def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
     kind = type(value)
     if kind in _SIMPLE or isinstance(value, _PLAIN):
         return value
+    if isinstance(value, msgspec.Struct):
+        if value.__struct_config__.frozen:
+            return value
+        value = msgspec.structs.asdict(value)
     if not depth:
         return kind.__name__
     if kind is dict or isinstance(value, Mapping):
@@ -39,12 +43,7 @@ def frozen(value: Any, seen: set[int], depth: int = DEEPEST) -> object:
             return "…"
         seen.add(id(value))
         return {name: frozen(item, seen, depth - 1) for name, item in vars(value).items()}
-    return repr(value)
-
-
-def emptied(state: dict[str, object]) -> dict[str, object]:
-    """What is left of a frozen memory that is lost: the places in which values were, so that each is missed."""
-    return {name: emptied(value) for name, value in state.items() if isinstance(value, dict)}
+    return without_addresses(repr(value))
 
 
 def changed(path: tuple[object, ...], before: object, after: object, *, stored: bool = False) -> Iterator[Change]:
@@ -54,9 +53,9 @@ def changed(path: tuple[object, ...], before: object, after: object, *, stored: 
     if isinstance(before, dict) and isinstance(after, dict):
         for key in (*before, *(key for key in after if key not in before)):
             yield from changed((*path, key), before.get(key, ABSENT), after.get(key, ABSENT), stored=stored)
-    elif isinstance(before, tuple) and isinstance(after, tuple) and after[: len(before)] == before:
-        yield Change(path, before[-1:], after[len(before) :], added=True, stored=stored)
+    elif type(before) is tuple and type(after) is tuple and after[: len(before)] == before:
+        yield Change(path, ABSENT, after[len(before) :], added=True, stored=stored)
     elif isinstance(before, frozenset) and isinstance(after, frozenset) and before < after:
-        yield Change(path, (), tuple(sorted(after - before, key=repr)), added=True, stored=stored)
+        yield Change(path, ABSENT, tuple(sorted(after - before, key=repr)), added=True, stored=stored)
     else:
         yield Change(path, before, after, stored=stored)

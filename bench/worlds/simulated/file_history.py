@@ -2,9 +2,12 @@
 
 from collections import defaultdict
 from collections.abc import Mapping
+from typing import Final
 
-from splitbrain.reports.story.steps import FileWrite
+from splitbrain.reports.trace.steps import FileWrite
 from splitbrain.systems.file_tree import FILE, GONE, Names, Tree
+
+LARGEST_TEXT: Final = 20_000
 
 
 class FileHistory:
@@ -23,26 +26,33 @@ class FileHistory:
         tree = self._tree
         return {path: bytes(self._contents[number]) for path, number in tree.walk() if tree.kind_of(number) == FILE}
 
-    def read(self, disk: Mapping[str, object]) -> None:
-        """Take in the changes that are new on the disk. After a kill, which may lose some, begin another history."""
-        for key in sorted(disk.keys() - self.operations.keys(), key=str):
+    @property
+    def state(self) -> dict[str, object]:
+        """The lines of each small text file, and the size of each other file."""
+        return {path: _lines_or_size(content) for path, content in self.files.items()}
+
+    def read(self, disk: Mapping[str, object]) -> list[object]:
+        """Take in the new operations, and return their keys. A kill may lose some, so begin another history then."""
+        keys = sorted(disk.keys() - self.operations.keys(), key=str)
+        for key in keys:
             change = disk[str(key)]
             if isinstance(change, Names) and all(needed in self.operations for needed in change.needs):
                 self.operations[key] = self._name(change)
             elif isinstance(change, bytes):
                 number, start, size = map(int, str(key).split()[1:])
                 self.operations[key] = self._write(number, start, change, size)
+        return [key for key in keys if key in self.operations]
 
     def _write(self, number: int, start: int, data: bytes, size: int) -> FileWrite:
         content = self._contents[number]
-        before = bytes(content) if start < len(content) or size < len(content) else b""
+        is_truncation = size < len(content) and content[start : start + len(data)] == data
         content += bytes(max(0, start - len(content)))
         content[start : start + len(data)] = data
         del content[size:]
         name = self._paths.get(number, "a file without a name")
-        if before.startswith(content) and size < len(before):
-            return FileWrite("truncate", name, erased=before[size:])
-        return FileWrite("write", name, erased=before)
+        if is_truncation or not data:
+            return FileWrite("truncate", name, offset=size)
+        return FileWrite("write", name, offset=start, data=data)
 
     def _name(self, names: Names) -> FileWrite:
         first, last = names.entries[0], names.entries[-1]
@@ -50,9 +60,14 @@ class FileHistory:
         replaced = self._tree.find(last.directory, last.name)
         self._tree.apply(names)
         paths = {number: path for path, number in self._tree.walk()}
-        erased = b"" if replaced in paths else bytes(self._contents[replaced])
         self._paths |= paths
         if last.number == GONE:
-            return FileWrite("remove", self._paths.get(replaced, last.name), erased=erased)
+            return FileWrite("remove", self._paths.get(replaced, last.name))
         name = self._paths.get(last.number, last.name)
-        return FileWrite("create", name) if first is last else FileWrite("rename", name, source=source, erased=erased)
+        return FileWrite("create", name) if first is last else FileWrite("rename", name, source=source)
+
+
+def _lines_or_size(content: bytes) -> object:
+    if len(content) > LARGEST_TEXT or b"\0" in content:
+        return {"bytes": len(content)}
+    return tuple(content.decode(errors="backslashreplace").splitlines())

@@ -8,11 +8,10 @@ from dataclasses import dataclass, field
 from dis import opname
 from functools import cache
 from inspect import CO_OPTIMIZED
-from itertools import groupby
 from types import CodeType, FrameType
 from typing import Any, Final, NamedTuple
 
-from splitbrain.reports.story.steps import Call
+from splitbrain.reports.trace.steps import Call
 from splitbrain.reports.words import plain
 from splitbrain.support.tracebacks import file_of
 
@@ -34,10 +33,10 @@ class Followed(NamedTuple):
 
 @dataclass
 class _Handler:
-    """The record of one handler. `entries` has the file of each function, and the line at which it was entered."""
+    """The record of one handler. `entries` has the file, the first line and the call depth of each function."""
 
     at_line: Callable[[str], None] | None
-    entries: dict[CodeType, tuple[str, int]] = field(default_factory=dict)
+    entries: dict[CodeType, tuple[str, int, int]] = field(default_factory=dict)
     lines: dict[CodeType, set[int]] = field(default_factory=dict)
     errors: dict[tuple[type, int], str] = field(default_factory=dict)
     last_error: str = ""
@@ -77,8 +76,8 @@ class LineTracer:
         if handler is None:
             return Followed()
         calls = (
-            Call(file, code.co_name, entry, _ranges(code, handler.lines.get(code, set()) or {entry}))
-            for code, (file, entry) in handler.entries.items()
+            Call(file, code, entry, depth, tuple(sorted(handler.lines.get(code) or {entry})))
+            for code, (file, entry, depth) in handler.entries.items()
             if not code.co_name.startswith("<") and code.co_flags & CO_OPTIMIZED  # no module, and no body of a class
         )
         return Followed(tuple(calls), tuple(dict.fromkeys(handler.errors.values())), handler.uncaught)
@@ -102,7 +101,7 @@ class LineTracer:
         if handler is None:
             return self._step
         if code not in handler.entries:
-            handler.entries[code] = file_of(frame), frame.f_lineno or code.co_firstlineno
+            handler.entries[code] = file_of(frame), frame.f_lineno or code.co_firstlineno, self._depth(frame, handler)
         if event == "line":
             handler.lines.setdefault(code, set()).add(frame.f_lineno)
         elif event == "exception":
@@ -116,6 +115,11 @@ class LineTracer:
         if handler.at_line is not None:
             handler.at_line(_line(self._caller(frame) if event == "return" else frame))
         return self._step
+
+    def _depth(self, frame: FrameType, handler: _Handler) -> int:
+        caller = self._caller(frame)
+        entry = None if caller is None else handler.entries.get(caller.f_code)
+        return 0 if entry is None else entry[2] + 1
 
     def _ends_task(self, frame: FrameType) -> bool:
         """Whether an exception leaves the frame, and no frame of the own code is above it."""
@@ -136,13 +140,3 @@ def _in_words(error: BaseException) -> str:
     """The class of an exception with its plain argument. Its `__str__` is the user's code, and is not called."""
     said = error.args[0] if len(error.args) == 1 and type(error.args[0]) in (str, int) else ""
     return type(error).__name__ + (f" ({plain(str(said), 60)})" if said != "" else "")
-
-
-def _ranges(code: CodeType, ran: set[int]) -> tuple[tuple[int, int], ...]:
-    """The lines that ran as ranges. A gap between two ranges has code that did not run."""
-    stretches = ([*lines] for has_run, lines in groupby(sorted(_lines(code) | ran), ran.__contains__) if has_run)
-    return tuple((lines[0], lines[-1]) for lines in stretches)
-
-
-def _lines(code: CodeType) -> set[int]:
-    return {line for _, _, line in code.co_lines() if line is not None}

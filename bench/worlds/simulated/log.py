@@ -9,7 +9,7 @@ import msgspec
 
 from splitbrain.errors import ContractError
 from splitbrain.reports.event_files import compressed, rows_in
-from splitbrain.reports.story.steps import MOST
+from splitbrain.reports.trace.steps import MOST
 from splitbrain.systems.codec import tag
 from splitbrain.systems.node import Message
 

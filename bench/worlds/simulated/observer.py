@@ -4,24 +4,28 @@ This takes time and memory, so a run is observed only when it is repeated to be 
 the run, and the event log has the same hash.
 """
 
-from collections import ChainMap, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import replace
 from functools import partial
 from math import inf
 from typing import Any, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
-from splitbrain.reports.story.steps import ABSENT, Change, FileWrite, LastState, Step
+from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.reports.trace.schema import FinalState
+from splitbrain.reports.trace.steps import Change, FileWrite, Observed, State, Step
 from splitbrain.support.tracebacks import is_own
 from splitbrain.systems.node import Message, Node
 
-from ..nodes.host import ANSWER, SEND, SET, Handler, Host
-from .changes import changed, emptied, frozen
+from ..actions import InvariantBroken
+from ..nodes.host import SEND, SET, Handler, Host
+from .changes import changed, frozen
 from .file_history import FileHistory
 from .line_tracer import Followed, LineTracer
 from .loop import MESSAGE
@@ -42,12 +46,13 @@ class Observation(msgspec.Struct, frozen=True, gc=False):
     synced: bool = False
     after_sync: tuple[str, ...] = ()
     syncs: tuple[FileWrite, ...] = ()
+    files: tuple[FileWrite, ...] = ()
+    output_lines: tuple[str, ...] = ()
     code: Followed = Followed()
-    files: Mapping[str, bytes] | None = None
 
 
 NOTHING: Final = Observation()
-_BLANK: Final[tuple[object, ...]] = (ABSENT, None, (), {}, frozenset())
+_WHOLE_RUN: Final = (0, inf)
 
 
 class ObservedSimulator(Simulator):
@@ -58,41 +63,69 @@ class ObservedSimulator(Simulator):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.observations: dict[int, Observation] = {}
-        self.windows: Sequence[Window] = ((0, inf),)
+        self._windows: Sequence[Window] = (_WHOLE_RUN,)
         """States and lines are recorded only between these times (nanoseconds), because that takes most of the time."""
         self.check: Callable[[], None] = lambda: None
         """Is called before each event that the simulator handles, and may raise to end the run."""
         self._programs = self._platform if isinstance(self._platform, Programs) else None
         self._tracer = LineTracer(is_own if self._programs is None else self._programs.is_own)
-        self._known: dict[str, tuple[dict[str, object], dict[str, object]] | None] = {}
-        """The memory and the disk of each node after its last handler; None if that was outside of the windows."""
+        self._known: dict[str, State] = {}
+        """The state of each node after its last handler in the current window. A kill leaves the memory here."""
+        self._snapshots: dict[Window, dict[str, State]] = {}
+        self._positions: dict[tuple[str, object], int] = {}
         self._files: defaultdict[str, dict[object, FileWrite]] = defaultdict(dict)
-        """For each program, the file operations behind the keys of its storage."""
+        """For each program, the file operations that were observed, by the keys of its storage."""
         self._histories: defaultdict[str, FileHistory] = defaultdict(FileHistory)
         self._write_lines: defaultdict[str, WriteLines] = defaultdict(WriteLines)
         self._begun: dict[str, int] = {}
         """The positions of events whose handlers go on after they have let something go, by node."""
 
-    def last_state(self, name: str) -> LastState:
-        """The state of a node now, and what it waits for."""
+    @property
+    def observed(self) -> Observed:
+        return Observed(_steps_of(tuple(self._log.kept), self.observations), self._snapshots, self._positions)
+
+    def limit_to(self, windows: Sequence[Window]) -> None:
+        """Observe only these disjoint windows. The nodes have booted by now, which was observed in any case."""
+        booting = [last for first, last in windows if first <= self.now]
+        initial = (0, max([self.now, *booting]))
+        self._windows = (initial, *(window for window in windows if window[0] > self.now))
+        self._snapshots = {initial: self._snapshots[_WHOLE_RUN]}
+
+    def mark(self, what: str, unit: int | None) -> None:
+        """Note the position of an action of the nemesis. An entry in the event log would change its hash."""
+        self._positions.setdefault((what, unit), len(self._log))
+
+    def last_state(self, name: str) -> FinalState:
+        """What a node waits for now."""
         host = self._hosts[name]
         if not host.up:
-            return LastState(name, is_up=False)
+            return FinalState(name, is_up=False)
         coming = sum(event[2] == MESSAGE and event[3].dst == name for event in self._heap) + len(host.backlog)
         waits = () if self._programs is None else tuple(self._programs.waits(host.node))
-        return LastState(name, True, tuple(host.timers), coming, waits, self._frozen_memory(host))
+        return FinalState(name, True, tuple(host.timers), coming, waits)
+
+    def start(self, name: str) -> None:
+        self._is_watching()  # A window's snapshot must not see the new memory.
+        super().start(name)
 
     def kill(self, name: str, family: Family = "kill") -> None:
-        """Note what memory and disk have lost, too."""
-        host = self._hosts[name]
-        disk = dict(host.disk.visible)
-        memory, _ = self._known.get(name) or ({}, disk)
+        """Note what the disk has lost, too."""
+        host, is_watching = self._hosts[name], self._is_watching()
+        disk = self._disk(host)
+        operations = self._histories[name].operations | self._files[name]
+        written = dict(host.disk.visible)
         super().kill(name, family)
-        left = emptied(memory)
-        self._known[name] = (left, dict(host.disk.visible))
-        lost = [*self._with_files(name, disk, changed((), disk, dict(host.disk.visible), stored=True))]
-        changes = (*changed((), memory, left), *lost)
-        self.observations[len(self._log) - 1] = Observation(changes=changes, files=self._files_left(host))
+        self._histories[name] = FileHistory()
+        left = self._disk(host)
+        if is_watching:
+            disk = self._known[name].disk
+            self._known[name] = replace(self._known[name], disk=left)
+        kept = {key for key in self._histories[name].operations if host.disk.visible[str(key)] == written.get(str(key))}
+        self._files[name] = {key: file for key, file in self._files[name].items() if key in kept}
+        self.observations[len(self._log) - 1] = Observation(
+            changes=tuple(self._write_lines[name].added_to(changed((), disk, left, stored=True))),
+            files=tuple(file for key, file in operations.items() if key not in kept),
+        )
 
     def let_go(self, host: Host) -> None:
         position = self._begun.setdefault(host.name, len(self._log) - 1)
@@ -124,6 +157,9 @@ class ObservedSimulator(Simulator):
             if not self._letting_go:
                 self._take_lines(host, position)
             super()._settle(host, event)
+        for report in self.reports:
+            if isinstance(report, InvariantBroken):
+                self._positions.setdefault(("invariant", report.monitor), position + 1)
 
     def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
         """Note what the handler has changed up to its exception. Its messages never leave."""
@@ -135,76 +171,74 @@ class ObservedSimulator(Simulator):
                 self._take_lines(host, position)
             return super()._failed(host, function, error)
 
-    @property
     def _is_watching(self) -> bool:
-        return any(first <= self.now <= last for first, last in self.windows)
+        """Whether the time is in a window. The first call in a window takes its snapshot."""
+        for window in self._windows:
+            if window[0] <= self.now <= window[1]:
+                if window not in self._snapshots:
+                    self._known = {
+                        name: State(self._frozen_memory(host), self._disk(host)) for name, host in self._hosts.items()
+                    }
+                    self._snapshots[window] = dict(self._known)
+                return True
+        return False
 
     def _following(self, host: Host) -> AbstractContextManager[None]:
-        if not self._is_watching or not host.up:
+        if not self._is_watching() or not host.up:
             return nullcontext()
         if self._programs is None:
-            return self._tracer.following(host.name, partial(self._write_lines[host.name].at_line, host.disk))
+            return self._tracer.following(host.name, partial(self._write_lines[host.name].at_line, host))
         return self._tracer.following(host.name, partial(self._programs.at_line, host.node))
 
     def _take_lines(self, host: Host, position: int) -> None:
         code = self._tracer.take(host.name)
         if code.calls and position in self.observations:
-            self.observations[position] = msgspec.structs.replace(self.observations[position], code=code)
+            self.observations[position] = replace(self.observations[position], code=code)
 
     def _observe(self, host: Host, position: int, role: str) -> None:
-        found, before = self._changes(host), self.observations.get(position, NOTHING)
+        before, is_watching = self.observations.get(position, NOTHING), self._is_watching()
+        files = self._new_files(host) if is_watching else ()
+        changes = self._changes(host, has_new_files=bool(files)) if is_watching else ()
         has_synced = host.mark is not None and self._programs is None
         self.observations[position] = Observation(
             role,
-            before.changes + found,
+            before.changes + changes,
             before.outputs + tuple(host.outputs),
             before.synced or has_synced,
             host.disk.written_after(host.mark or 0) if has_synced else before.after_sync,
             before.syncs + tuple(self._synced_files(host)),
+            before.files + files,
+            before.output_lines + self._write_lines[host.name].take_outputs(len(host.outputs)),
         )
 
-    def _changes(self, host: Host) -> tuple[Change, ...]:
-        """The changes of memory and disk since the node's last handler, as far as they are known."""
-        if not self._is_watching:
-            self._known[host.name] = None
-            return ()
-        disk = dict(host.disk.visible)
-        known = self._known.get(host.name, ({}, disk))
+    def _changes(self, host: Host, *, has_new_files: bool) -> tuple[Change, ...]:
+        """The changes of memory and disk since the node's last handler."""
+        known = self._known[host.name]
         # In the middle of a handler a program's variables cannot be seen, because its coroutines are running.
-        memory = known[0] if known is not None and self._letting_go and self._programs else self._frozen_memory(host)
-        self._known[host.name] = (memory, disk)
-        if known is None:
-            return ()
-        in_memory, stored = changed((), known[0], memory), tuple(changed((), known[1], disk, stored=True))
+        memory = known.memory if self._letting_go and self._programs else self._frozen_memory(host)
+        disk = self._disk(host) if self._programs is None or has_new_files else known.disk
+        self._known[host.name] = State(memory, disk)
+        stored = self._write_lines[host.name].added_to(changed((), known.disk, disk, stored=True))
+        return (*changed((), known.memory, memory), *stored)
+
+    def _disk(self, host: Host) -> Mapping[str, object]:
         if self._programs is None:
-            return (*in_memory, *self._write_lines[host.name].added_to(stored))
+            return dict(host.disk.visible)
         history = self._histories[host.name]
-        history.read(disk)
-        for key in (change.path[0] for change in stored if change.path[0] in history.operations):
-            line = self._programs.line_of_write(host.node, str(key))
-            self._files[host.name][key] = replace(history.operations[key], line=line)
-        # The objects of libraries are left out of a program's memory, which leaves blanks in their places.
-        filled = (each for each in in_memory if each.added or _filled(each.before) != _filled(each.after))
-        return (*filled, *self._with_files(host.name, disk, iter(stored)))
-
-    def _with_files(self, name: str, disk: Mapping[str, object], stored: Iterator[Change]) -> Iterator[Change]:
-        """The changes of a disk. Those of a program have their file operations, also if no step was seen to do them."""
-        if self._programs is None:
-            return self._write_lines[name].added_to(stored)
-        self._histories[name].read(disk)
-        files = ChainMap(self._files[name], self._histories[name].operations)
-        return (replace(each, file=files[each.path[0]]) for each in stored if each.path[0] in files)
-
-    def _files_left(self, host: Host) -> Mapping[str, bytes] | None:
-        """The files that a program finds after the kill that has just hit it."""
-        if self._programs is None:
-            return None
-        history = self._histories[host.name] = FileHistory()
         history.read(host.disk.visible)
-        self._files[host.name] = {
-            key: file for key, file in self._files[host.name].items() if key in history.operations
+        return history.state
+
+    def _new_files(self, host: Host) -> tuple[FileWrite, ...]:
+        """The file operations that a program has made since its last handler."""
+        if self._programs is None:
+            return ()
+        history = self._histories[host.name]
+        new = {
+            key: replace(history.operations[key], line=self._programs.line_of_write(host.node, str(key)))
+            for key in history.read(host.disk.visible)
         }
-        return history.files
+        self._files[host.name] |= new
+        return tuple(new.values())
 
     def _synced_files(self, host: Host) -> Iterator[FileWrite]:
         files = self._files[host.name]
@@ -226,16 +260,27 @@ class ObservedSimulator(Simulator):
         return vars(node) if self._platform is None else self._platform.memory(node)
 
 
-def _filled(value: object) -> object:
-    """The value without the attributes that are blank, and None if it is blank itself."""
-    if isinstance(value, dict):
-        return {name: part for name, each in value.items() if (part := _filled(each)) is not None} or None
-    if type(value) is tuple:
-        return tuple(map(_filled, value)) or None
-    return None if value in _BLANK else value
+class ObservedInjector(LeverInjector):
+    """Marks the position of each start and end of a fault, before its effects on nodes."""
+
+    def begin(self, unit: Unit) -> None:
+        self._mark("start", unit.fault.unit)
+        super().begin(unit)
+
+    def undo(self, unit: int) -> None:
+        self._mark("stop", unit)
+        super().undo(unit)
+
+    def heal(self) -> None:
+        self._mark("heal", None)
+        super().heal()
+
+    def _mark(self, what: str, unit: int | None) -> None:
+        assert isinstance(self._time, ObservedSimulator)
+        self._time.mark(what, unit)
 
 
-def steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
+def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
     """The events of a run in order, each with what its handler did, and with the step that caused it."""
     senders: defaultdict[tuple[int, str, str], list[int]] = defaultdict(list)
     setters: dict[tuple[str, str], int] = {}
@@ -254,6 +299,7 @@ def steps_of(records: Sequence[Record], observations: Mapping[int, Observation])
                 senders[id(output[2]), node, output[1].dst].append(position)
             elif output[0] == SET:
                 setters[node, output[1]] = position
+        with_lines = zip(outputs, seen.output_lines, strict=True)
         steps.append(
             Step(
                 position=position,
@@ -266,8 +312,7 @@ def steps_of(records: Sequence[Record], observations: Mapping[int, Observation])
                 caused_by=cause,
                 role=seen.role,
                 changes=seen.changes,
-                sends=tuple((output[1].dst, output[2]) for output in outputs if output[0] == SEND),
-                answers=any(output[0] == ANSWER for output in outputs),
+                sends=tuple((output[1].dst, output[2], line) for output, line in with_lines if output[0] == SEND),
                 synced=seen.synced,
                 after_sync=seen.after_sync,
                 syncs=seen.syncs,

@@ -13,7 +13,8 @@ from splitbrain.nemesis.injector import ADMIN, LeverInjector
 from splitbrain.nemesis.levers import Levers
 from splitbrain.reports.record import Finding
 from splitbrain.reports.server_record import role_spans
-from splitbrain.reports.story.steps import MOST, LastState, Step
+from splitbrain.reports.trace.schema import FinalState
+from splitbrain.reports.trace.steps import MOST, Observed
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.codec import Codec
@@ -31,7 +32,7 @@ from ..nodes.links import Link, NetworkProfile
 from ..world import Trace, WorldRecord
 from .changes import frozen
 from .log import EventLog
-from .observer import ObservedSimulator, steps_of
+from .observer import ObservedInjector, ObservedSimulator
 from .programs import Programs
 from .shared_state import Shared
 from .simulator import SimulatedClient, Simulator
@@ -53,8 +54,8 @@ class Simulation(BaseWorld[LeverInjector]):
 
     `model` bounds the faults, unless `beyond_tolerance`; `monitors` watch the servers. `codec` sends every message
     through bytes and back, `pickle_nodes` does the same to a node's memory after each handler: both find nodes that
-    share what they may not. `trace` keeps the events for people; they are hashed in any case. With `observed`, `steps`
-    tells what each handler did, which takes several times as long. The run begins with the trace `moves`.
+    share what they may not. `trace` keeps the events for people; they are hashed in any case. An `observed` run
+    records what each handler did, which takes several times as long. The run begins with the trace `moves`.
 
     `perform` acts at once, `advance` lets time pass. Both raise ContractError, naming node, handler and time, for
     what a handler does or raises that it may not.
@@ -122,7 +123,7 @@ class Simulation(BaseWorld[LeverInjector]):
             admin=callers.get(ADMIN),
             sent=partial(_classes_sent, self._hosts),
         )
-        self._injector = LeverInjector(
+        self._injector = (ObservedInjector if observed else LeverInjector)(
             levers,
             simulator.reports,
             groups=deployment.groups,
@@ -252,19 +253,20 @@ class Simulation(BaseWorld[LeverInjector]):
     def observe_states(self, windows: Sequence[tuple[float, float]], check: Callable[[], None]) -> None:
         """Limit the times (nanoseconds) in which an observed run records state changes. `check` may raise to end it."""
         assert isinstance(self._simulator, ObservedSimulator)
-        self._simulator.windows, self._simulator.check = windows, check
+        self._simulator.limit_to(windows)
+        self._simulator.check = check
 
-    def last_states(self) -> tuple[LastState, ...]:
+    def last_states(self) -> tuple[FinalState, ...]:
         """The servers of an observed run as they are now."""
         assert isinstance(self._simulator, ObservedSimulator)
         with self._guard:
             return tuple(self._simulator.last_state(name) for name, host in self._hosts.items() if not host.is_client)
 
     @property
-    def steps(self) -> tuple[Step, ...]:
-        """The events in order, as they are known; what handlers did only if they were observed."""
-        seen = self._simulator.observations if isinstance(self._simulator, ObservedSimulator) else {}
-        return steps_of(tuple(self._log.kept), seen)
+    def observed(self) -> Observed:
+        """The events of an observed run in order, with what their handlers did."""
+        assert isinstance(self._simulator, ObservedSimulator)
+        return self._simulator.observed
 
     def event_log_hash(self) -> str:
         """A hash of all events up to now: equal for equal runs."""

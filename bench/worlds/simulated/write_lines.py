@@ -1,27 +1,38 @@
-"""Finds the line of a node's code that wrote each key of its storage, when a run is explained."""
+"""Finds the lines of a node's code that wrote to its storage or sent a message, when a run is observed."""
 
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 
-from splitbrain.reports.story.steps import Change
-from splitbrain.systems.storage import Disk
+from msgspec.structs import replace
+
+from splitbrain.reports.trace.steps import Change
+
+from ..nodes.host import Host
 
 
 class WriteLines:
-    """The line that last wrote or deleted each key of one node."""
+    """The line that last wrote or deleted each key of one node, and the line of each output of its current handler."""
 
     def __init__(self) -> None:
         self._last: dict[object, tuple[int, str]] = {}
         """The number and the line of the last write of each key."""
+        self._outputs: list[str] = []
         self._running = ""
         self._writes = 0
 
-    def at_line(self, disk: Disk, line: str) -> None:
+    def at_line(self, host: Host, line: str) -> None:
         """This line is about to run, so the line before it has made the new writes. "" is for the end of a handler."""
+        disk = host.disk
         if self._running and disk.writes != self._writes:
             for number, (key, _) in enumerate(disk.changes_after(self._writes), self._writes):
                 self._last[key] = number, self._running
+        while len(self._outputs) < len(host.outputs):
+            self._outputs.append(self._running)
         self._running, self._writes = line, disk.writes
+
+    def take_outputs(self, count: int) -> tuple[str, ...]:
+        """The lines of the handler's `count` outputs; "" where a line is not known."""
+        lines, self._outputs = self._outputs[:count], []
+        return (*lines, *[""] * (count - len(lines)))
 
     def added_to(self, stored: Iterable[Change]) -> Iterator[Change]:
         """The changes of the storage in the order of their writes, each with its line if that is known."""

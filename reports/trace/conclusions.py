@@ -1,0 +1,59 @@
+"""Adds labelled conclusions to a trace, and makes key events of the events that they name."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.fault import Effect
+
+from ..words import name
+from .executed_twice import executed_twice
+from .fault_fields import faults_field
+from .index import Index
+from .key_events import with_keys, with_ranked_faults
+from .schema import ESSENTIAL, IMPORTANT, Field, Key, Trace
+from .table import milliseconds
+
+FEW_FAULTS: Final = 2
+"""More required faults than these would leave no room for other rows if they were all essential."""
+
+
+def with_field(trace: Trace, field: Field) -> Trace:
+    return replace(trace, conclusions=replace(trace.conclusions, fields=(*trace.conclusions.fields, field)))
+
+
+def with_required_faults(trace: Trace, effects: Sequence[Effect], label: str = "Required faults") -> Trace:
+    units = [effect.unit for effect in effects]
+    trace = with_ranked_faults(
+        trace, units, Key("required fault", ESSENTIAL if len(units) <= FEW_FAULTS else IMPORTANT)
+    )
+    conclusions = replace(trace.conclusions, required_faults=(*trace.conclusions.required_faults, *units))
+    return with_field(replace(trace, conclusions=conclusions), faults_field(effects, trace.origin, label))
+
+
+def with_minimal_faults(trace: Trace, effects: Sequence[Effect], failed_at: int) -> Trace:
+    """For a run from which shrinking could remove no fault.
+
+    Shrinking keeps a fault after the failure if the failure gets another name without it, but that fault is no cause.
+    """
+    required = [effect for effect in effects if effect.started is not None and effect.started <= failed_at]
+    trace = with_required_faults(trace, sorted(required, key=lambda effect: effect.started or 0))
+    return replace(trace, conclusions=replace(trace.conclusions, needs_no_fault=not required))
+
+
+def with_executed_twice(trace: Trace, index: Index, operations: Sequence[Operation]) -> Trace:
+    """Names the latest operation on the failure's keys that was executed twice, if there is one."""
+    concerned = [each for each in operations if not trace.keys or each.key is None or name(each.key) in trace.keys]
+    found = next(executed_twice(index, concerned, index.by_id[trace.failure]), None)
+    if found is None:
+        return trace
+    operation, first, second = found
+    invocation = index.invocations[operation]
+    times = " and ".join(milliseconds(event.time - trace.origin) for event in (first, second))
+    trace = with_field(
+        trace, Field("Took effect twice", f"{invocation.node} {invocation.text}, at {times} ms", second.id)
+    )
+    trace = with_keys(trace, dict.fromkeys((first.id, second.id), Key("effect of the same operation", ESSENTIAL)))
+    return replace(trace, conclusions=replace(trace.conclusions, executed_twice=((operation, second.id),)))

@@ -1,0 +1,144 @@
+"""Finds operations that a server executed more than once, in any system whose state names the keys.
+
+An operation counts if its request arrived more than once, and its change was made twice. A change counts only if the
+server made it while it handled that request, or if no other operation can have made it.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from msgspec import UNSET
+
+from splitbrain.histories.operation import Operation, Value
+
+from ..story.event_sentences import ASKS, written
+from ..story.values import occurrences
+from ..words import name
+from .index import Index
+from .schema import Change, Event, Json
+from .state import field_changes
+from .values import encode, has_key
+
+MOST: Final = 200
+"""The number of operations before the failure that are examined."""
+
+
+def executed_twice(index: Index, operations: Sequence[Operation], last: Event) -> Iterator[tuple[int, Event, Event]]:
+    """Each such operation up to the event `last`, latest first, with the events of its first and second execution."""
+    writes = [each for each in operations if each.f not in ASKS and each.invoked <= last.time]
+    for operation in reversed(writes[-MOST:]):
+        requests = [each for each in index.requests(operation.index) if each.kind == "deliver" and each.id <= last.id]
+        contents = {repr((each.message.fields, each.message.data)) for each in requests if each.message}
+        if len(contents) == len(requests):
+            continue
+        effects = {server: list(_effects(index, server, operation, writes, last)) for server in index.servers}
+        pairs = [pair for server in index.servers for pair in _on_one_server(index, effects[server])]
+        pairs += _appended_again([effect for found in effects.values() for effect in found], operation, writes)
+        if pairs:
+            yield operation.index, *min(pairs, key=lambda pair: pair[1].id)
+
+
+def _effects(
+    index: Index, server: str, operation: Operation, writes: Sequence[Operation], last: Event
+) -> Iterator[tuple[Event, Change]]:
+    """The changes in a server's memory that the operation has made."""
+    requests = {each.id for each in index.requests(operation.index) if operation.f != "swap"}
+    for event in index.at(server, index.invocations[operation.index].id, last.id):
+        # A mapping that appears as a whole is a transfer of state, and a restart recovers earlier effects.
+        for change in () if event.kind == "start" else event.changes:
+            if change.is_on_disk or not _is_effect(change, operation):
+                continue
+            if operation.f == "swap" and not _moves_value(change, writes):
+                continue
+            others = (each for each in writes if each is not operation and each.invoked <= event.time)
+            if event.id in requests or not any(_may_cause(change, each) for each in others):
+                yield event, change
+
+
+def _on_one_server(index: Index, effects: Sequence[tuple[Event, Change]]) -> Iterator[tuple[Event, Event]]:
+    """A server may redo what it has lost, so the first effect must not have been undone in between."""
+    earlier: dict[tuple[str, ...], tuple[Event, Change]] = {}
+    for event, change in effects:
+        if change.path in earlier:
+            first, its_change = earlier[change.path]
+            is_reverted = change.action == "set" and change.before == its_change.before
+            between = index.at(event.node, first.id + 1, event.id - 1)
+            if not is_reverted and not any(_loses(each, change.path) for each in between):
+                yield first, event
+        earlier[change.path] = event, change
+
+
+def _loses(event: Event, path: tuple[str, ...]) -> bool:
+    changes = (field for change in event.changes for field in field_changes(change) if field.path == path)
+    return any(event.kind == "start" or change.action == "delete" for change in changes)
+
+
+def _appended_again(
+    effects: Sequence[tuple[Event, Change]], operation: Operation, writes: Sequence[Operation]
+) -> Iterator[tuple[Event, Event]]:
+    """A unique piece that is appended to a text that has it already. Another server may have appended it first."""
+    piece = operation.input
+    if operation.f != "append" or not isinstance(piece, str):
+        return
+    texts = (each.input for each in writes if each is not operation and isinstance(each.input, str))
+    if any(occurrences(text, piece) for text in texts):
+        return
+    for event, change in effects:
+        if isinstance(change.before, str) and occurrences(change.before, piece):
+            yield min((each for each, _ in effects), key=lambda each: each.id), event
+
+
+def _is_effect(change: Change, operation: Operation) -> bool:
+    """Whether the change is exactly what the operation does to one of its keys."""
+    before, after = change.before, change.after
+    for key, value in _writes(operation):
+        if after is UNSET or (key is not None and not has_key(change.path[-2:], [name(key)])):
+            continue
+        if operation.f == "append" and isinstance(after, str) and isinstance(value, str):
+            is_effect = after == f"{before or ''}{value}"
+        elif change.action == "append" or (before is UNSET and after == [value]):
+            is_effect = after == [value]
+        elif operation.f == "transfer" and before is UNSET:  # The account had its opening balance.
+            is_effect = type(after) is int and _is_at(change, key)
+        elif operation.f in ("add", "transfer"):
+            is_effect = type(after) is type(value) is int and (before or 0) == after - value
+        else:
+            is_effect = _is_at(change, key) and (operation.f == "swap" or after == value)
+        if is_effect:
+            return True
+    return False
+
+
+def _is_at(change: Change, key: Value) -> bool:
+    return key is not None and has_key(change.path[-1], [name(key)])
+
+
+def _moves_value(change: Change, writes: Sequence[Operation]) -> bool:
+    """Whether the change puts or removes a value that a client wrote. A lock on the same key does not."""
+    values = (value for each in writes for _, value in _writes(each) if value is not None)
+    return any(value in (change.before, change.after) for value in values)
+
+
+def _may_cause(change: Change, operation: Operation) -> bool:
+    """Whether another operation may be the cause of the change, alone or applied together with others."""
+    if operation.f in ("add", "transfer") and change.action != "append":
+        return any(key is None or _is_at(change, key) for key, _ in _writes(operation))
+    if operation.f == "append" and isinstance(change.after, str) and isinstance(operation.input, str):
+        return change.after.endswith(operation.input) and occurrences(change.after, operation.input) > 0
+    return _is_effect(change, operation)
+
+
+def _writes(operation: Operation) -> list[tuple[Value, Json]]:
+    """The keys that the operation changes, each with the encoded value that it writes or adds."""
+    parts = operation.input if isinstance(operation.input, tuple) else ()
+    rows = [part for part in parts if isinstance(part, tuple)]
+    match operation.f, parts:
+        case "txn", _:
+            return [(row[1], encode(row[2])) for row in rows if len(row) == 3 and row[0] in ("append", "w", "write")]
+        case "multi_put", _:
+            return [(row[0], encode(row[1])) for row in rows if len(row) == 2]
+        case "swap", _:
+            return [(key, None) for key in parts]
+        case "transfer", (source, target, int(amount)):
+            return [(source, -amount), (target, amount)]
+    return [] if written(operation) is None else [(operation.key, encode(written(operation)))]

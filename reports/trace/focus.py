@@ -1,0 +1,91 @@
+"""The operations and the keys that a failure is about. The selection of key events starts from them."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from splitbrain.histories.operation import Operation, Value
+
+from ..failure import failure_of
+from ..judged_run import JudgedRun
+from ..record import Crash, Finding
+from ..story.event_sentences import written
+from ..story.suspects import one_key_of
+from ..violation import HANDOUT
+from ..words import name
+from .values import encode, words_in
+
+MOST_OTHERS: Final = 6
+
+
+@dataclass(frozen=True, kw_only=True)
+class Focus:
+    """`time` is when the failure was observed. In a stall, `culprit` is the first operation without a response."""
+
+    time: int
+    culprit: Operation | None = None
+    conflicting: tuple[Operation, ...] = ()
+    """The operation that the culprit contradicts, and the write whose value it returned."""
+    others: tuple[Operation, ...] = ()
+    """The last of the counterexample's other operations."""
+    keys: tuple[str, ...] = ()
+    source: Crash | Finding | None = None
+    stalled_since: int | None = None
+
+    @property
+    def operations(self) -> tuple[Operation, ...]:
+        return (*filter(None, [self.culprit]), *self.conflicting, *self.others)
+
+
+def focus_of(run: JudgedRun) -> Focus:
+    """The focus of a failed run."""
+    failure, record, operations = failure_of(run), run.record, run.history.operations
+    assert failure is not None
+    source = failure.source if isinstance(failure.source, Crash | Finding) else None
+    if isinstance(source, Finding) and source.monitor == HANDOUT:
+        waiting = next((each for each in operations if each.node == source.node and each.outcome == "info"), None)
+        faults = (time for effect in record.effects for time in (effect.started, effect.stopped) if time)
+        since = waiting.invoked if waiting else max((time for time in faults if time < record.ended_at), default=0)
+        return Focus(time=record.ended_at, culprit=waiting, keys=_keys(waiting), source=source, stalled_since=since)
+    if failure.kind == "liveness":
+        waiting = next((each for each in operations if each.invoked >= failure.time and each.outcome != "ok"), None)
+        return Focus(time=record.ended_at, culprit=waiting, keys=_keys(waiting), stalled_since=failure.time)
+    if failure.evidence is None:
+        return Focus(time=failure.time, source=source)
+
+    by_index = {operation.index: operation for operation in operations}
+    shown = {each.index: by_index[each.index] for each in failure.evidence.operations if each.index in by_index}
+    culprit = by_index.get(failure.evidence.culprit)
+    contradicted = [each for each in shown.values() if run.violation and each.index == run.violation.contradicts]
+    conflicting = {each.index: each for each in (*contradicted, *_writers(run, [culprit, *contradicted]))}
+    others = [each for each in shown.values() if each is not culprit and each.index not in conflicting]
+    key = (one_key_of(failure.evidence) or failure.evidence).key
+    return Focus(
+        time=failure.time,
+        culprit=culprit,
+        conflicting=tuple(each for each in conflicting.values() if each is not culprit),
+        others=tuple(others[-MOST_OTHERS:]),
+        keys=_keys(culprit) if key is None else (name(key),),
+    )
+
+
+def _writers(run: JudgedRun, reads: list[Operation | None]) -> Iterator[Operation]:
+    """For each read, the last operation that wrote its result, or a part of it."""
+    for read in (each for each in reads if each is not None and each.output is not None):
+        result = words_in(encode(read.output))
+        for other in reversed(run.history.operations):
+            is_candidate = other.key == read.key and other.invoked <= (read.completed or 0)
+            if is_candidate and written(other) is not None and words_in(encode(written(other))) <= result:
+                yield other
+                break
+
+
+def _keys(operation: Operation | None) -> tuple[str, ...]:
+    if operation is None:
+        return ()
+    if operation.key is not None:
+        return (name(operation.key),)
+    parts: tuple[Value, ...] = operation.input if isinstance(operation.input, tuple) else ()
+    if operation.f == "txn":
+        return tuple(dict.fromkeys(name(step[1]) for step in parts if isinstance(step, tuple) and step[1:]))
+    return tuple(name(part) for part in parts if isinstance(part, str))

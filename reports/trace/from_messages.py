@@ -1,0 +1,101 @@
+"""Builds the trace of a Maelstrom program, of which only the messages and the log lines are recorded."""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.operation import Value
+
+from ..judged_run import JudgedRun
+from ..words import name
+from .history_events import completion_event, crash_event, invocation_event, nemesis_event
+from .schema import FORMAT, Event, Message, Node, Send, Trace, Window
+from .values import encode
+
+MOST_MESSAGES: Final = 5_000
+"""The number of messages up to the failure that the trace has."""
+
+_NUMBERS: Final = ("msg_id", "in_reply_to")
+
+Order = tuple[int, int, int]
+"""The time, the line of the nearest message, and the order among the events of that line."""
+
+
+def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: JudgedRun, keys: Mapping[str, Value]) -> Trace:
+    """The trace without key events. `keys` has the history's key for each number that stands for it in messages."""
+    times = sorted(message["time"] for message in messages)
+    last = bisect_right(times, run.violated_at or times[-1])
+    start = times[last - MOST_MESSAGES] if last > MOST_MESSAGES else 0
+    end = times[last + MOST_MESSAGES // 10] if last + MOST_MESSAGES // 10 < len(times) else float("inf")
+    ordered = sorted([*_history_events(messages, run), *_message_events(messages)], key=lambda pair: pair[0])
+    kept = [
+        replace(event, id=id)
+        for id, (_, event) in enumerate(ordered)
+        if start <= event.time <= end or (event.position is None and event.kind != "log")
+    ]
+    inside = [event.id for event in kept if start <= event.time <= end]
+    clients = {event.node for event in kept if event.kind == "invoke"}
+    names = sorted({event.node for event in kept} - {""}, key=lambda node: (node not in clients, len(node), node))
+    return Trace(
+        format=FORMAT,
+        nodes=tuple(Node(node, "client" if node in clients else "server") for node in names),
+        events=tuple(_with_messages(kept, messages, keys)),
+        total=len(ordered),
+        origin=run.record.started_at,
+        windows=(Window(inside[0], inside[-1]),),
+    )
+
+
+def _history_events(messages: Sequence[Mapping[str, Any]], run: JudgedRun) -> Iterator[tuple[Order, Event]]:
+    # In virtual time a client gets a response and sends its next request in the same nanosecond.
+    requests = {(message["src"], message["sent"]): line for line, message in enumerate(messages)}
+    responses = {(message["dst"], message["time"]): line for line, message in enumerate(messages)}
+    for operation in run.history.operations:
+        client = operation.node or f"c{operation.process}"
+        request = requests.get((client, operation.invoked), -1)
+        yield (operation.invoked, request, 0), invocation_event(operation, client)
+        if operation.completed is not None:
+            response = responses.get((client, operation.completed), -1)
+            yield (operation.completed, response, 3), completion_event(operation, client)
+    others = [nemesis_event(event) for event in run.history.nemesis if event.what != "crash"]
+    others += map(crash_event, run.record.crashes)
+    for line in run.servers.logs if run.servers else ():
+        others.append(Event(id=0, time=line.time, kind="log", node=line.server, text=line.text, approximate_time=True))
+    yield from (((event.time, -1, 0), event) for event in others)
+
+
+def _message_events(messages: Sequence[Mapping[str, Any]]) -> Iterator[tuple[Order, Event]]:
+    for line, message in enumerate(messages):
+        sent, time, src = message["sent"], message["time"], message["src"]
+        yield (sent, line, 1), Event(id=0, time=sent, kind="send", node=src, position=line)
+        receipt = Event(id=0, time=time, kind=message["kind"], node=message["dst"], sender=src, position=line)
+        yield (time, line, 2), receipt
+
+
+def _with_messages(
+    events: Sequence[Event], messages: Sequence[Mapping[str, Any]], keys: Mapping[str, Value]
+) -> Iterator[Event]:
+    """Adds the contents. The cause of a receipt is its send, and that of a reply is the request that it names."""
+    sends = {event.position: event.id for event in events if event.kind == "send"}
+    receipts = {event.position: (event.id,) for event in events if event.sender}
+    requests: dict[tuple[str, str, str], int] = {}
+    for event in events:
+        if event.position is None:
+            yield event
+            continue
+        recorded = messages[event.position]
+        fields, src, dst = recorded["fields"], recorded["src"], recorded["dst"]
+        in_order = sorted(fields, key=lambda field: field in _NUMBERS)
+        message = Message(recorded["type"], {field: encode(fields[field]) for field in in_order})
+        number = str(fields.get("key"))
+        text = f"(key {name(keys[number])})" if number in keys and name(keys[number]) != number else ""
+        if event.kind == "send":
+            request = requests.get((dst, src, repr(fields["in_reply_to"]))) if "in_reply_to" in fields else None
+            send = Send(dst, message, receipts.get(event.position, ()))
+            yield replace(event, text=text, sends=(send,), cause=request)
+            continue
+        if event.kind == "deliver" and "msg_id" in fields:
+            requests[src, dst, repr(fields["msg_id"])] = event.id
+        yield replace(event, text=text, message=message, sent=recorded["sent"], cause=sends.get(event.position))

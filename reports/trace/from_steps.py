@@ -1,0 +1,249 @@
+"""Builds the trace of simulated Python nodes or asyncio services from an observed rerun.
+
+The trace has every event within the observed windows. Outside of them it has only operations, faults and role changes.
+"""
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from operator import attrgetter
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.services.segments import Datagram, Segment
+
+from ..judged_run import JudgedRun
+from ..words import encodable, show
+from . import steps
+from .history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
+from .schema import FORMAT, Change, Event, FileCall, Message, Node, Send, Trace, Window
+from .sources import Sources
+from .steps import ABSENT, HANDLED, FileWrite, Observed, Step
+from .values import encode, payload_text, segment
+
+MOST_OPERATIONS: Final = 2_000
+"""Of a longer history, the trace has only the operations within its windows."""
+
+_FAULT_EFFECTS: Final = ("kill", "pause", "resume", "start", "clock")
+_time: Final = attrgetter("time")
+
+
+def trace_of_steps(observed: Observed, run: JudgedRun, groups: Mapping[str, str]) -> Trace:
+    """The trace without key events and conclusions. `groups` has the group of each server."""
+    return _Builder(observed, run, groups).trace()
+
+
+class _Builder:
+    """Merges the steps with the events that only the history and the record have."""
+
+    def __init__(self, observed: Observed, run: JudgedRun, groups: Mapping[str, str]) -> None:
+        self._observed, self._steps, self._run, self._groups = observed, observed.steps, run, groups
+        self._operations = {operation.index: operation for operation in run.history.operations}
+        self._sources = Sources()
+        self._messages: dict[int, Message] = {}
+        self._receipts: defaultdict[tuple[int, str, int], list[int]] = defaultdict(list)
+        for step in self._steps:
+            if step.src and step.caused_by is not None:
+                self._receipts[step.caused_by, step.node, id(step.subject)].append(step.position)
+        self._inserted = sorted(self._other_events(), key=lambda pair: (pair[0], pair[1].time))
+        self._insertions = [position for position, _ in self._inserted]
+
+    def trace(self) -> Trace:
+        inserted = [replace(event, id=position + n) for n, (position, event) in enumerate(self._inserted)]
+        events = tuple(_with_faults(sorted([*self._step_events(), *inserted], key=attrgetter("id"))))
+        is_grouped = len(set(self._groups.values())) > 1
+        servers = (Node(name, "server", group if is_grouped else "") for name, group in self._groups.items())
+        clients = dict.fromkeys(step.node for step in self._steps if step.node not in self._groups)
+        return Trace(
+            format=FORMAT,
+            nodes=(*(Node(name, "client") for name in clients), *servers),
+            events=events,
+            total=len(self._steps) + len(inserted),
+            origin=self._run.record.started_at,
+            windows=tuple(self._windows(events)),
+            functions=tuple(self._sources.functions),
+        )
+
+    def _id(self, position: int) -> int:
+        return position + bisect_right(self._insertions, position)
+
+    def _windows(self, events: Sequence[Event]) -> Iterator[Window]:
+        for (start, end), states in self._observed.snapshots.items():
+            inside = events[bisect_left(events, start, key=_time) : bisect_right(events, end, key=_time)]
+            snapshots = {node: {"memory": encode(it.memory), "disk": encode(it.disk)} for node, it in states.items()}
+            if inside:
+                yield Window(inside[0].id, inside[-1].id, snapshots)
+
+    def _other_events(self) -> Iterator[tuple[int, Event]]:
+        """The events that the event log lacks, each with the number of steps before it."""
+        record, positions = self._run.record, self._observed.positions
+        for finding in record.findings:
+            yield positions.get(("invariant", finding.monitor), self._after(finding.time)), finding_event(finding)
+        for crash in record.crashes:
+            yield self._after(crash.time), crash_event(crash)
+        if record.liveness.promised and not record.liveness.met:
+            text = f"liveness: {record.liveness.sentence}"
+            yield self._before(record.ended_at), Event(id=0, time=record.ended_at, kind="violation", text=text)
+        details = {event.unit: event.detail for event in self._run.history.nemesis if event.what == "start"}
+        for event in self._run.history.nemesis:
+            if event.what != "crash":
+                named = replace(event, detail=event.detail or details.get(event.unit))
+                marked = positions.get((event.what, event.unit), 0)
+                yield max(marked, self._before(event.time)), nemesis_event(named)
+        yield from self._timeouts()
+
+    def _timeouts(self) -> Iterator[tuple[int, Event]]:
+        """The operations that the runner gave up. It then restarts the client."""
+        clients = {step.subject.operation: step.node for step in self._steps if isinstance(step.subject, Invocation)}
+        completed = {_operation_of(step) for step in self._steps if step.kind == "complete"}
+        for index, operation in self._operations.items():
+            if index in clients and index not in completed and (time := operation.completed) is not None:
+                simultaneous = self._steps[self._before(time) : self._after(time)]
+                restarts = (
+                    step.position for step in simultaneous if (step.kind, step.node) == ("start", clients[index])
+                )
+                yield next(restarts, self._after(time)), completion_event(operation, clients[index])
+
+    def _before(self, time: int) -> int:
+        return bisect_left(self._steps, time, key=_time)
+
+    def _after(self, time: int) -> int:
+        return bisect_right(self._steps, time, key=_time)
+
+    def _step_events(self) -> Iterator[Event]:
+        landmarks = {*_FAULT_EFFECTS, *(("invoke", "complete") if len(self._operations) <= MOST_OPERATIONS else ())}
+        roles: dict[str, str] = {}
+        for step in self._steps:
+            previous = roles.get(step.node, "")
+            # A handler that has crashed reports no role.
+            if step.kind == "kill" or (step.kind in HANDLED and (step.role or not step.errors)):
+                roles[step.node] = step.role
+            role = roles.get(step.node, "")
+            is_observed = any(start <= step.time <= end for start, end in self._observed.snapshots)
+            if is_observed or step.kind in landmarks or role != previous:
+                yield self._event(step, role, None if role == previous else previous)
+
+    def _event(self, step: Step, role: str, previous_role: str | None) -> Event:
+        code = self._sources.calls(step.calls)
+        operation = _operation_of(step)
+        return Event(
+            id=self._id(step.position),
+            time=step.time,
+            kind=step.kind,
+            node=step.node,
+            text=self._text(step),
+            sender=step.src,
+            message=self._message(step.subject) if step.src else None,
+            sent=step.sent if step.src else None,
+            cause=None if step.caused_by is None else self._id(step.caused_by),
+            operation=operation if operation in self._operations else None,
+            role=role,
+            previous_role=previous_role,
+            sends=tuple(self._sends(step)),
+            changes=tuple(map(self._change, step.changes)),
+            files=tuple(self._files(step)),
+            synced=step.synced,
+            code=code,
+            errors=step.errors,
+            details=_details(step),
+            position=step.position,
+        )
+
+    def _text(self, step: Step) -> str:
+        subject: Any = step.subject
+        operation = self._operations.get(_operation_of(step))
+        match step.kind:
+            case "invoke" if operation:
+                return invocation_event(operation, step.node).text
+            case "invoke":
+                return f"{subject.f} {show(subject.input)}"
+            case "complete" if operation and operation.completed is not None:
+                return completion_event(operation, step.node).text
+            case "complete":
+                return f"operation ends: {subject[1]}"
+            case "timer":
+                return str(subject)
+            case "start":
+                return "restart" if subject else "start"
+        return {"kill": "killed", "pause": "paused", "resume": "resumed", "sync": "sync done"}.get(step.kind, "")
+
+    def _message(self, subject: Any) -> Message:
+        if id(subject) not in self._messages:
+            self._messages[id(subject)] = _message(subject)
+        return self._messages[id(subject)]
+
+    def _sends(self, step: Step) -> Iterator[Send]:
+        for to, message, line in step.sends:
+            receipts = self._receipts.get((step.position, to, id(message)), ())
+            yield Send(to, self._message(message), tuple(map(self._id, receipts)), self._sources.location(line))
+
+    def _change(self, change: steps.Change) -> Change:
+        return Change(
+            path=("disk" if change.stored else "memory", *map(segment, change.path)),
+            action="append" if change.added else "delete" if change.after is ABSENT else "set",
+            before=ABSENT if change.before is ABSENT else encode(change.before),
+            after=ABSENT if change.after is ABSENT else encode(change.after),
+            at=self._sources.location(change.line),
+        )
+
+    def _files(self, step: Step) -> Iterator[FileCall]:
+        for file in step.files:
+            yield FileCall(
+                call=file.action,
+                path=encodable(file.source or file.name),
+                new_path=encodable(file.name) if file.source else "",
+                offset=file.offset if file.action == "write" else None,
+                size={"write": len(file.data), "truncate": file.offset}.get(file.action),
+                data=payload_text(file.data),
+                lost=step.kind == "kill",
+                at=self._sources.location(file.line),
+            )
+
+
+def _operation_of(step: Step) -> int:
+    """The number of the operation that a step invokes or completes. It is negative for all other steps."""
+    match step.kind, step.subject:
+        case ("invoke", Invocation(operation=number)) | ("complete", (int(number), *_)):
+            return number
+    return -1
+
+
+def _message(subject: msgspec.Struct) -> Message:
+    fields = msgspec.structs.asdict(subject)
+    is_packet = isinstance(subject, Segment | Datagram)
+    data, connection = (fields.pop("data", b""), fields.pop("connection", "")) if is_packet else (b"", "")
+    encoded = {name: encode(value) for name, value in fields.items()}
+    return Message(type(subject).__name__, encoded, payload_text(data), len(data) or None, connection)
+
+
+def _details(step: Step) -> dict[str, str]:
+    details = {
+        "uncaught": step.uncaught,
+        "written after the sync": ", ".join(step.after_sync),
+        "sync covers": _file_names(step.syncs),
+        "sync not finished": _file_names([file for file in step.files if file.syncing]),
+    }
+    return {label: value for label, value in details.items() if value}
+
+
+def _file_names(files: Sequence[FileWrite]) -> str:
+    return ", ".join(dict.fromkeys(encodable(f"{file.action} {file.name}") for file in files))
+
+
+def _with_faults(events: Sequence[Event]) -> Iterator[Event]:
+    """The events, in which each kill, pause, restart and resumption has the number of its fault."""
+    faults: dict[str, Event] = {}
+    stopped_by: dict[str, int | None] = {}
+    for event in events:
+        if event.kind == "fault":
+            faults |= dict.fromkeys(event.targets, event)
+        if event.kind in ("kill", "pause") and event.node in faults and faults[event.node].time == event.time:
+            stopped_by[event.node] = faults[event.node].fault
+            yield replace(event, fault=faults[event.node].fault, cause=faults[event.node].id)
+        elif event.kind in ("start", "resume") and event.node in stopped_by:
+            yield replace(event, fault=stopped_by.pop(event.node))
+        else:
+            yield event

@@ -1,0 +1,63 @@
+"""Looks up the events of a trace by node, by operation and by cause."""
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from operator import attrgetter
+from typing import Final
+
+from .schema import Event, Trace
+from .steps import HANDLED
+
+_id: Final = attrgetter("id")
+
+
+class Index:
+    """`invocations` and `completions` have the events of operations, by the operation's index."""
+
+    def __init__(self, trace: Trace) -> None:
+        self.trace = trace
+        self.servers = [node.name for node in trace.nodes if node.kind == "server"]
+        self.by_id: dict[int | None, Event] = {event.id: event for event in trace.events}
+        self.invocations = {event.operation: event for event in trace.events if event.kind == "invoke"}
+        self.completions = {event.operation: event for event in trace.events if event.kind == "complete"}
+        self._at: defaultdict[str, list[Event]] = defaultdict(list)
+        for event in trace.events:
+            self._at[event.node].append(event)
+
+    def at(self, node: str, first: int, last: int) -> Sequence[Event]:
+        """The events of a node with ids from `first` to `last`."""
+        events = self._at[node]
+        return events[bisect_left(events, first, key=_id) : bisect_right(events, last, key=_id)]
+
+    def handler_before(self, event: Event) -> Event | None:
+        """The last event that the same node handled before this one."""
+        return next((each for each in reversed(self.at(event.node, 0, event.id - 1)) if each.kind in HANDLED), None)
+
+    def causes(self, event: Event) -> Iterator[Event]:
+        """The chain of messages and timers behind an event, latest first, up to a periodic timer."""
+        while (cause := self.by_id.get(event.cause)) is not None:
+            if event.kind == "timer" and (cause.kind == "start" or cause.text == event.text):
+                return
+            yield (event := cause)
+
+    def receipts(self, event: Event) -> list[Event]:
+        """The events that delivered, dropped or held the messages of an event."""
+        return [self.by_id[id] for send in event.sends for id in send.receipts if id in self.by_id]
+
+    def during(self, operation: int) -> Sequence[Event]:
+        """The events of the operation's client while the operation was open."""
+        invocation = self.invocations.get(operation)
+        if invocation is None:
+            return ()
+        return self.at(invocation.node, invocation.id, self.completions.get(operation, self.trace.events[-1]).id)
+
+    def requests(self, operation: int) -> list[Event]:
+        """The receipts of the messages that the operation's client sent for it, in order."""
+        receipts = (receipt for event in self.during(operation) for receipt in self.receipts(event))
+        return sorted(filter(has_content, receipts), key=_id)
+
+
+def has_content(event: Event) -> bool:
+    """Whether the event has a message that a program sent. A simulated kernel also sends TCP segments without data."""
+    return event.message is not None and bool(event.message.data or not event.message.connection)

@@ -1,0 +1,339 @@
+"""Selects the key events of a trace without knowing the protocol. The rules choose rows; they never add a claim."""
+
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from itertools import islice
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
+from ..record import Crash
+from ..story.event_sentences import written
+from .focus import Focus
+from .index import Index, has_content
+from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Change, Conclusions, Event, Key, Trace
+from .values import encode, has_key, words_in
+
+LAST: Final = 3
+"""How many of the latest events of one sort are selected, such as the writers of the key on one server."""
+
+MOST_FAULTS: Final = 6
+
+
+def with_key_events(index: Index, focus: Focus, shard_paths: Collection[tuple[str, ...]] = ()) -> Trace:
+    """The trace with its failure, its key events and `look_at`. `shard_paths` lead to the shards of the keys."""
+    return _Selection(index, focus, shard_paths).trace()
+
+
+def with_ranked_faults(trace: Trace, units: Collection[int], key: Key) -> Trace:
+    """The trace in which the starts and ends of these faults, up to the failure, are key events of this kind."""
+    last = max((event.id for event in trace.key_events), default=0)
+    events = [event for event in trace.events if event.id <= last]
+    return with_keys(trace, {event.id: key for unit in units for event in _fault_events(events, unit)})
+
+
+def with_keys(trace: Trace, keys: dict[int, Key]) -> Trace:
+    events = (replace(event, key=keys[event.id]) if event.id in keys else event for event in trace.events)
+    return replace(trace, events=tuple(events))
+
+
+class _Selection:
+    """Each `_select_…` method is one rule. An event keeps the best rank that any rule gives it."""
+
+    def __init__(self, index: Index, focus: Focus, shard_paths: Collection[tuple[str, ...]]) -> None:
+        self._index, self._focus, self._shard_paths = index, focus, shard_paths
+        self._keys: dict[int, Key] = {}
+        self._failure = self._failure_event()
+        ends = (index.completions.get(operation.index) for operation in focus.operations)
+        last = max(event.id for event in (self._failure, *ends) if event is not None)
+        self._last = last if focus.stalled_since is None else self._failure.id
+        self._events = [event for event in index.trace.events if event.id <= self._last]
+        self._handler: Event | None = None
+        """The event whose code produced the failure."""
+
+    def trace(self) -> Trace:
+        focus = self._focus
+        self._add([self._failure], ESSENTIAL, "the failure")
+        if focus.culprit is not None and focus.stalled_since is not None:
+            self._select_stalled_operation(focus.culprit)
+        elif focus.culprit is not None:
+            self._handler = self._select_operation(focus.culprit, ESSENTIAL)
+        for rank, operation in enumerate(focus.conflicting):
+            self._select_operation(operation, min(rank, IMPORTANT))
+        for operation in focus.others:
+            self._select_operation(operation, IMPORTANT)
+        self._select_violations()
+        self._select_exceptions()
+        involved = {self._index.by_id[id].node for id, key in self._keys.items() if key.rank <= IMPORTANT}
+        for server in self._index.servers:
+            self._select_writers(server, IMPORTANT if server in involved else RELEVANT)
+            if server in involved or focus.stalled_since is not None:
+                self._select_last_changes(server)
+                self._select_disk_losses(server)
+        for operation in focus.conflicting:
+            self._select_carriers(operation)
+        self._select_leader_changes(involved)
+        self._select_faults(involved)
+        trace = with_keys(self._index.trace, self._keys)
+        return replace(
+            trace, failure=self._failure.id, keys=focus.keys, conclusions=Conclusions(look_at=self._look_at())
+        )
+
+    def _add(self, events: Iterable[Event | None], rank: int, reason: str) -> None:
+        rank = min(rank, CONTEXT)
+        for event in events:
+            if event and event.id <= self._last and (event.id not in self._keys or rank < self._keys[event.id].rank):
+                self._keys[event.id] = Key(reason, rank)
+
+    def _failure_event(self) -> Event:
+        index, focus, source = self._index, self._focus, self._focus.source
+        found: Event | None = None
+        if source is not None:
+            wanted = "crash" if isinstance(source, Crash) else "violation", source.node, source.time
+            found = next((each for each in index.trace.events if (each.kind, each.node, each.time) == wanted), None)
+        elif focus.stalled_since is not None:
+            found = next((each for each in reversed(index.trace.events) if each.kind == "violation"), None)
+        elif focus.culprit is not None:
+            found = index.completions.get(focus.culprit.index) or index.invocations.get(focus.culprit.index)
+        return found or index.trace.events[-1]
+
+    def _select_operation(self, operation: Operation, rank: int) -> Event | None:
+        """An operation with its requests and the path of its response. Returns the server's event that responded."""
+        index = self._index
+        invocation, completion = index.invocations.get(operation.index), index.completions.get(operation.index)
+        received = [event for event in index.during(operation.index) if event.sender and has_content(event)]
+        replies = [event for event in received if event.kind == "deliver"]
+        has_response = completion is not None and operation.outcome != "info" and completion.id <= self._last
+        self._add([completion if has_response else invocation], rank, "operation in the counterexample")
+        self._add([invocation, completion], CONTEXT, "operation in the counterexample")
+
+        requests = index.requests(operation.index)
+        dropped = [event for event in (*requests, *received) if event.kind == "drop"]
+        self._add(_last_of_each(dropped, _link)[-LAST:], rank + 2, "dropped request or response")
+        delivered = [event for event in requests if event.kind == "deliver"]
+        self._add(_last_of_each(delivered, _link), CONTEXT, "request of an operation in the counterexample")
+        effective = [event for event in delivered if event.changes]
+        self._add([*effective[:1], *effective[-2:]], rank + 1, "request of an operation in the counterexample")
+        if not has_response or not replies:
+            return None
+
+        # A client that asks a quorum makes its result from the last reply of each server.
+        quorum = _last_of_each([each for each in replies if self._asking(each) is self._asking(replies[-1])], _link)
+        self._add(quorum, rank + 1 if quorum[1:] else CONTEXT, "response in the counterexample")
+        causes = islice(index.causes(replies[-1]), 2 * LAST)
+        path = [event for event in causes if event.node in index.servers and event.time >= operation.invoked]
+        responder = index.by_id.get(replies[-1].cause)
+        self._add(path, rank + 2, "led to a response in the counterexample")
+        self._add([responder], rank + 2 * bool(quorum[1:]), "sent a response in the counterexample")
+        if responder is not None and responder.kind == "send":  # No handler is known, so show the node's traffic.
+            traffic = index.at(responder.node, responder.cause or responder.id, responder.id)
+            from_peers = [event for event in traffic if event.sender in index.servers]
+            self._add(from_peers[-LAST:], rank + 1, "received between a request and its response")
+            return index.by_id.get(responder.cause)
+        return responder
+
+    def _asking(self, reply: Event) -> Event:
+        """The client's event that sent the request behind a reply; the reply itself if there is none nearby."""
+        return next((cause for cause in islice(self._index.causes(reply), 2) if cause.node == reply.node), reply)
+
+    def _select_stalled_operation(self, operation: Operation) -> None:
+        index = self._index
+        self._add([index.invocations.get(operation.index)], ESSENTIAL, "first operation that was not served")
+        self._add([index.completions.get(operation.index)], RELEVANT, "first operation that was not served")
+        requests = [event for event in index.requests(operation.index) if event.id <= self._last]
+        last = _last_of_each(requests, _link)
+        self._add(last, RELEVANT, "last request of the waiting client to this server")
+        self._add(_last_of_each(last, _behaviour), IMPORTANT, "last request of the waiting client to this server")
+        self._handler = next((event for event in reversed(last) if event.code), None)
+
+    def _select_violations(self) -> None:
+        """The failure and the first broken invariant, the handlers before them, and what led to these."""
+        index = self._index
+        violations = [event for event in self._events if event.kind in ("violation", "crash")]
+        self._add(violations[:LAST], RELEVANT, "violation")
+        for violation in (each for each in violations if each is violations[0] or each is self._failure):
+            handler = index.handler_before(violation)
+            rank = IMPORTANT if violation is self._failure else RELEVANT
+            self._add([violation, handler], rank - 1, "violation, or the handler before it")
+            if handler is None:
+                continue
+            if violation is self._failure:
+                self._handler = handler
+            causes = (each for each in index.causes(handler) if each.message is None or has_content(each))
+            self._add(islice(causes, LAST), rank, "led to the violation")
+            fields = {_field(change) for change in handler.changes}
+            for server in index.servers:
+                earlier = (each for each in index.at(server, 0, handler.id - 1) if not _is_boot(each))
+                writers = [each for each in earlier if not fields.isdisjoint(map(_field, each.changes))]
+                self._add(writers[-1:], rank + (server != handler.node), "changed the same field before the violation")
+
+    def _select_exceptions(self) -> None:
+        raised = [event for event in self._events if event.errors and event.node in self._index.servers]
+        distinct = _last_of_each(raised, lambda event: event.errors[-1])
+        self._add(distinct[-LAST:], RELEVANT, "exception")
+        for operation in self._focus.operations[:2]:
+            meanwhile = [each for each in raised if operation.invoked <= each.time <= (operation.completed or 0)]
+            self._add(meanwhile[-1:], IMPORTANT, "exception during an operation in the counterexample")
+        self._add([event for event in distinct if "uncaught" in event.details][-2:], IMPORTANT, "uncaught exception")
+
+    def _select_writers(self, server: str, rank: int) -> None:
+        """The server's last changes of the key or of its shard, with their causes and their dropped messages."""
+        events = [event for event in reversed(self._index.at(server, 0, self._last)) if not _is_boot(event)]
+        writers = (event for event in events if any(map(self._changes_key, event.changes)))
+        for age, writer in enumerate(islice(writers, LAST)):
+            self._add([writer], rank + bool(age), "changed the key or its container")
+            self._select_context(writer, rank + age)
+        for event in islice((event for event in events if any(map(self._removes_key, event.changes))), 1):
+            self._add([event], rank + 1, "removed data that names the key")
+
+    def _changes_key(self, change: Change) -> bool:
+        if change.path in self._shard_paths or has_key(change.path[1:], self._focus.keys):
+            return True
+        return any(_has_entry(value, self._focus.keys) for value in (change.before, change.after))
+
+    def _removes_key(self, change: Change) -> bool:
+        return has_key(change.before, self._focus.keys) and not has_key(change.after, self._focus.keys)
+
+    def _select_last_changes(self, server: str) -> None:
+        """The last change of each field. Of a subnode, such as a replicated log, only the last change of any."""
+        last: dict[object, Event] = {}
+        for event in self._index.at(server, 0, self._last):
+            for change in () if _is_boot(event) else event.changes:
+                if not change.is_on_disk:
+                    subnode, slash, _ = change.path[1].rpartition("/")
+                    last[subnode if slash else _field(change)] = event
+        is_stall = self._focus.stalled_since is not None
+        for event in _last_of_each(sorted(last.values(), key=lambda each: each.id), _behaviour)[-2 * LAST :]:
+            is_telling = (is_stall or not self._focus.keys) and (event.kind != "timer" or len(event.changes) > 1)
+            self._add([event], RELEVANT if is_telling else CONTEXT, "last change of a field")
+            if is_stall:
+                self._select_context(event, RELEVANT)
+
+    def _select_context(self, event: Event, rank: int) -> None:
+        """The causes of a selected change, and those of its messages that were dropped or had no effect."""
+        causes = (each for each in islice(self._index.causes(event), 2) if each.node in self._index.servers)
+        self._add(causes, rank + 2, "caused a selected change")
+        missed = [each for each in self._index.receipts(event) if has_content(each) and _is_missed(each)]
+        to_servers = [each for each in missed if each.node in self._index.servers or each.kind == "drop"]
+        self._add(
+            _last_of_each(to_servers, _behaviour), rank, "message of a selected change, dropped or without effect"
+        )
+
+    def _select_disk_losses(self, server: str) -> None:
+        """The last kill that lost writes, these writes, and the last deletions from the disk before the last kill."""
+        events = self._index.at(server, 0, self._last)
+        kills = [event for event in events if event.kind == "kill"]
+        for kill in [kill for kill in kills if kill.changes or kill.files][-1:]:
+            paths = {change.path for change in kill.changes}
+            writes = [each for each in events if each.id < kill.id and any(it.path in paths for it in each.changes)]
+            self._add([kill, *writes[-1:]], IMPORTANT, "write that a kill lost")
+        if kills:
+            deletions = [event for event in events if event.kind != "kill" and _deletes_from_disk(event)]
+            self._add(deletions[-2:], IMPORTANT, "deleted or replaced data on disk")
+
+    def _select_carriers(self, operation: Operation) -> None:
+        """For each server, the first message from a peer that has the written value, and the first lost one."""
+        if written(operation) is None:
+            return
+        wanted = words_in([encode(written(operation)), *self._focus.keys[:1]])
+        between_servers = (
+            event
+            for event in self._events
+            if event.time >= operation.invoked and {event.sender, event.node} <= {*self._index.servers}
+        )
+        carriers = [event for event in between_servers if wanted <= words_in([event.message, event.text])]
+        for event in _last_of_each(carriers[::-1], lambda event: (event.node, event.kind)):
+            is_at_responder = self._handler is not None and event.node == self._handler.node
+            self._add([event], IMPORTANT if is_at_responder else CONTEXT, "first message with the written value")
+
+    def _select_leader_changes(self, involved: Collection[str]) -> None:
+        nodes = self._index.trace.nodes
+        for group in {node.group for node in nodes if node.name in involved and node.kind == "server"}:
+            members = {node.name for node in nodes if node.group == group}
+            changes = [each for each in self._events if each.node in members and each.previous_role is not None]
+            elected = [each for each in changes if each.role in PRIMARY_ROLES]
+            deposed = [each for each in changes if each.previous_role in PRIMARY_ROLES and each.kind != "kill"]
+            self._add([*elected[-LAST:], *deposed[-LAST:]], CONTEXT, "leader change")
+            self._add(elected[1:][-2:], RELEVANT, "leader change")
+            self._add(elected[1:][-1:], IMPORTANT, "leader change")
+            for event in elected[1:][-2:]:
+                self._add(islice(self._index.causes(event), 1), RELEVANT, "caused a leader change")
+
+    def _select_faults(self, involved: Collection[str]) -> None:
+        """The last faults that hit the involved nodes. Those that were active at a selected loss come first."""
+        selected = [self._index.by_id[id] for id, key in self._keys.items() if key.rank <= IMPORTANT]
+        since = min(event.id for event in selected)
+        starts = [event for event in self._events if event.kind == "fault"]
+        hits = [each for each in starts if not {*each.targets}.isdisjoint(involved) or not each.targets]
+        for start in starts:
+            events = _fault_events(self._events, start.fault)
+            end = events[-1].id if events[-1].kind in ("heal", "start", "resume") else self._last
+            drops = (each for each in selected if each.kind in ("drop", "hold") and start.id < each.id < end)
+            if any(each.node in start.targets for each in drops) or any(each.fault == start.fault for each in selected):
+                self._add(events, IMPORTANT, "fault")
+            elif start in hits[-MOST_FAULTS:] or start in starts[-LAST:]:
+                is_recent = end >= since and start in hits[-2:]
+                self._add(events, IMPORTANT if is_recent else RELEVANT if end >= since else CONTEXT, "fault")
+
+    def _look_at(self) -> tuple[int, ...]:
+        """The event that produced the failure, then exceptions and the best state changes of servers."""
+        selected = [self._index.by_id[id] for id in self._keys]
+        candidates = [each for each in selected if each.code and each.node in self._index.servers]
+        candidates = [each for each in candidates if each.errors or each.changes]
+        candidates.sort(key=lambda each: (self._keys[each.id].rank - 2 * bool(each.errors), -each.id))
+        return tuple(dict.fromkeys(each.id for each in (self._handler, *candidates) if each is not None))[:3]
+
+
+def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:
+    """The start and the end of a fault. If it stops nodes, their own events stand for these."""
+    own = [event for event in events if event.fault == unit and (unit is not None or event.kind == "fault")]
+    if at_nodes := [event for event in own if event.node]:
+        return at_nodes
+    if len(own) != 1:
+        return own
+    heals = (event for event in events if event.kind == "heal" and event.fault is None and event.id > own[0].id)
+    return [*own, *islice(heals, 1)]
+
+
+def _last_of_each(events: Sequence[Event], sort: Callable[[Event], Hashable]) -> list[Event]:
+    return sorted({sort(event): event for event in events}.values(), key=lambda event: event.id)
+
+
+def _link(event: Event) -> tuple[str, str]:
+    return event.sender, event.node
+
+
+def _type(event: Event) -> str:
+    return event.message.type if event.message else event.text
+
+
+def _behaviour(event: Event) -> Hashable:
+    """Equal for events that handle the same type of message with the same lines of code."""
+    return event.kind, _type(event), event.code
+
+
+def _field(change: Change) -> tuple[str, ...]:
+    """The variable of a change, or its attribute: `store.data` for `store.data.x`, but `log` for `log[3]`."""
+    return (*change.path[:2], *(segment for segment in change.path[2:3] if segment.startswith(".")))
+
+
+def _has_entry(value: object, keys: Sequence[str]) -> bool:
+    """Whether nested mappings have an entry for one of the keys."""
+    if not isinstance(value, dict) or "$" in value:
+        return False
+    return has_key(list(value), keys) or any(_has_entry(item, keys) for item in value.values())
+
+
+def _is_boot(event: Event) -> bool:
+    return event.kind == "start" and event.fault is None
+
+
+def _is_missed(receipt: Event) -> bool:
+    return receipt.kind != "deliver" or (bool(receipt.code) and not receipt.changes and not receipt.sends)
+
+
+def _deletes_from_disk(event: Event) -> bool:
+    has_deletion = any(change.is_on_disk and change.action == "delete" for change in event.changes)
+    return has_deletion or any(file.call in ("truncate", "rename", "remove") for file in event.files)

@@ -1,0 +1,175 @@
+"""The events that `splitbrain explain` prints: one changed field per line, with locations and source excerpts."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from textwrap import dedent
+from typing import Final
+
+from ..summary import Line
+from ..words import clipped, counted
+from .index import Index
+from .rows import change_text, file_text, message_text, ordered_changes, row_of
+from .schema import Call, Change, Event, FinalState, Json, Location, Trace
+from .state import field_changes, state_after
+from .table import Columns, milliseconds
+from .values import has_key, path_text, text
+
+MOST_LINES: Final = 6
+"""The number of an event's changes, file calls or messages that are shown in a long listing."""
+
+FEW_EVENTS: Final = 3
+"""So few events are shown with all their changes, and with the source of every function."""
+
+MOST_VARIABLES: Final = 16
+_INDENT: Final = " " * 6
+
+
+@dataclass(frozen=True, kw_only=True)
+class Filter:
+    """Narrows the key events, or with `all` every event of the trace. Times count from the start of the run."""
+
+    all: bool = False
+    nodes: Sequence[str] = ()
+    keys: Sequence[str] = ()
+    since: int | None = None
+    until: int | None = None
+
+    def matches(self, event: Event, origin: int) -> bool:
+        """Times are compared as they are printed, so that a printed time selects its event."""
+        time = float(milliseconds(event.time - origin))
+        if self.since is not None and time < float(milliseconds(self.since)):
+            return False
+        if self.until is not None and time > float(milliseconds(self.until)):
+            return False
+        if self.nodes and {event.node, event.sender, event.server, *event.targets}.isdisjoint(self.nodes):
+            return False
+        return not self.keys or has_key(_contents(event), self.keys)
+
+
+def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
+    """The matching events. Then the source of those to read first, and the servers' state in a liveness failure."""
+    matching = [event for event in trace.events if wanted.matches(event, trace.origin)]
+    events = [event for event in matching if wanted.all or event.key is not None]
+    more = f"; --all adds {len(matching) - len(events):,}" if len(matching) > len(events) else ""
+    yield Line(f"{len(events):,} of {counted(trace.total, 'event')}{more}:", "strong")
+    if wanted.all and len(trace.events) < trace.total:
+        yield Line(f"The trace has every event only in {_window_times(trace)}.", "dim")
+    printer = _Printer(trace, width, is_complete=wanted.all or len(events) <= FEW_EVENTS)
+    yield from printer.events(events)
+    for event in events:
+        if len(events) <= FEW_EVENTS or event.id in trace.conclusions.look_at:
+            yield from printer.source(event)
+    state = state_after(trace, trace.failure or 0) if trace.final_states else {}
+    for final in trace.final_states:
+        if not wanted.nodes or final.node in wanted.nodes:
+            yield from printer.final_state(final, state.get(final.node, {}).get("memory"))
+
+
+class _Printer:
+    def __init__(self, trace: Trace, width: int, *, is_complete: bool) -> None:
+        self._trace, self._width, self._is_complete = trace, width, is_complete
+        self._index = Index(trace)
+        self._frequency = Counter(call for event in trace.events for call in event.code)
+        self._printed: set[Call] = set()
+
+    def events(self, events: Sequence[Event]) -> Iterator[Line]:
+        rows = [(event.time, row_of(event)._replace(effect="")) for event in events]
+        columns = Columns.fitting(rows, self._trace.origin, self._width)
+        yield from [columns.header] if events else []
+        for event, (time, row) in zip(events, rows, strict=True):
+            yield from columns.lines(time, row, is_failure=event.id == self._trace.failure, most=4)
+            yield from self._details(event)
+
+    def source(self, event: Event) -> Iterator[Line]:
+        """The handler, and the two functions whose executed lines are the rarest in the trace."""
+        rarest = sorted(event.code[1:], key=lambda call: (self._frequency[call], -len(call.lines)))
+        for call in event.code:
+            function = self._trace.functions[call.function]
+            if call in self._printed or not function.source or (call in rarest[2:] and not self._is_complete):
+                continue
+            self._printed.add(call)
+            yield Line("")
+            yield Line(self._function(call), "strong")
+            yield Line(f"  * executed by {event.node} at {milliseconds(event.time - self._trace.origin)} ms", "dim")
+            for number, line in enumerate(dedent("\n".join(function.source)).split("\n"), function.first_line):
+                has_run = number in call.lines
+                if number == function.first_line or any(abs(number - ran) <= 2 for ran in call.lines):
+                    shown = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
+                    yield Line(clipped(shown, self._width), "plain" if has_run else "dim")
+
+    def final_state(self, final: FinalState, memory: Json) -> Iterator[Line]:
+        yield Line("")
+        yield Line(f"{final.node} at the end{'' if final.is_up else ': down'}", "strong")
+        if not final.is_up:
+            return
+        yield self._labelled("timers", ", ".join(final.timers) or "none")
+        yield self._labelled("inbound", counted(final.in_flight, "message"))
+        yield from (self._labelled("task", task) for task in final.tasks)
+        fields = field_changes(Change(("memory",), "set", after=memory)) if memory else ()
+        in_order = sorted(fields, key=lambda field: ("/" in field.path[1], len(field.path)))
+        lines = [self._labelled("state", f"{path_text(field.path)} = {text(field.after)}") for field in in_order]
+        yield from self._first(lines, MOST_VARIABLES)
+
+    def _details(self, event: Event) -> Iterator[Line]:
+        if event.code:
+            yield self._labelled("code", self._function(event.code[0]))
+        if event.previous_role is not None and event.kind not in ("role", "kill"):
+            yield self._labelled("role", f"{event.previous_role or 'none'} → {event.role or 'none'}")
+        changes = [each for each in ordered_changes(event, self._trace.keys) if not (event.files and each.is_on_disk)]
+        yield from self._first([self._labelled("state", self._change(each), each.at) for each in changes])
+        files = () if event.kind == "file" else event.files
+        yield from self._first([self._labelled("file", f"{file_text(each)} {each.data}", each.at) for each in files])
+        if event.synced:
+            yield self._labelled("disk", "sync")
+        yield from self._first(list(self._sends(event))) if event.kind != "send" else ()
+        yield from (Line(f"{_INDENT}raised  {error}", "unsure") for error in event.errors)
+        for label, value in event.details.items():
+            yield from (self._labelled(f"{label}:", line) for line in value.splitlines()[: 3 * MOST_LINES])
+
+    def _change(self, change: Change) -> str:
+        room = self._width - len(self._labelled("state", f"{path_text(change.path)}:  → ").text)
+        shorter = min(len(text(change.before)), len(text(change.after)))
+        return change_text(change, max(room // 2, room - shorter, 12))
+
+    def _sends(self, event: Event) -> Iterator[Line]:
+        receivers: dict[tuple[str, Location | None], list[str]] = {}
+        for send in event.sends:
+            fates = {self._index.by_id[id].kind for id in send.receipts if id in self._index.by_id}
+            message = f"{send.message.type} {message_text(send.message)}"
+            receivers.setdefault((message, send.at), []).append(send.to + " (dropped)" * (fates == {"drop"}))
+        for (message, at), nodes in receivers.items():
+            yield self._labelled("send", f"{', '.join(nodes)}: {message}", at)
+
+    def _labelled(self, label: str, value: str, at: Location | None = None) -> Line:
+        where = "" if at is None else f"  {self._trace.functions[at.function].file.rpartition('/')[2]}:{at.line}"
+        return Line(clipped(f"{_INDENT}{label:7} {value}".rstrip(), self._width - len(where)) + where, "dim")
+
+    def _function(self, call: Call) -> str:
+        function = self._trace.functions[call.function]
+        return f"{function.file}:{call.entry or function.first_line} {function.name}"
+
+    def _first(self, lines: list[Line], most: int = MOST_LINES) -> list[Line]:
+        if self._is_complete or len(lines) <= most + 1:
+            return lines
+        return [*lines[:most], self._labelled("", f"… {len(lines) - most} more with --all")]
+
+
+def _contents(event: Event) -> Json:
+    """The recorded data of an event, without ids and line numbers."""
+    messages = filter(None, (event.message, *(send.message for send in event.sends)))
+    return [
+        event.text,
+        [[*message.fields.values(), message.data] for message in messages],
+        [[change.path, change.before or None, change.after or None] for change in event.changes],
+        [[file.path, file.data] for file in event.files],
+    ]
+
+
+def _window_times(trace: Trace) -> str:
+    spans = []
+    for window in trace.windows:
+        times = [event.time - trace.origin for event in trace.events if window.first <= event.id <= window.last]
+        if times and times[0] < times[-1]:
+            spans.append(f"{milliseconds(times[0])}–{milliseconds(times[-1])} ms")
+    return " and ".join(spans) or "parts of the run"

@@ -1,0 +1,30 @@
+"""Finds which replica group served a key over time, from the recorded state of the groups' leaders."""
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import UNSET
+
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
+from .schema import Ownership, Trace
+from .state import states, value_at
+
+
+def ownership(trace: Trace, key: str, shard_path: Sequence[str]) -> Iterator[Ownership]:
+    """The times at which a leader had the key's shard at `shard_path`. Nothing is known outside of the windows."""
+    groups = {node.name: node.group for node in trace.nodes}
+    for window in trace.windows:
+        roles = {
+            each.node: each.role for each in trace.events if each.id < window.first and each.previous_role is not None
+        }
+        since: dict[str, int] = {}
+        now = 0
+        for event, state in states(trace, window):
+            now = event.time
+            if event.previous_role is not None:
+                roles[event.node] = event.role
+            leaders = (node for node, role in roles.items() if role in PRIMARY_ROLES)
+            owners = {groups[node] for node in leaders if value_at(state[node], shard_path) is not UNSET}
+            yield from (Ownership(key, group, start, now) for group, start in since.items() if group not in owners)
+            since = {group: since.get(group, now) for group in sorted(owners)}
+        yield from (Ownership(key, group, start, now) for group, start in since.items())
