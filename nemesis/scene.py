@@ -27,6 +27,7 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
         loses_power: Whether that restart loses unsynced writes.
         returns: Which server returns, if several are absent: the one that left `first`, or `last`.
         keeps_key: Whether the writes go to the key of the writes before them. That shows a write that is applied twice.
+        group: The group whose servers take part, in a system with several. The first scene decides for its whole walk.
     """
 
     writes: int = 0
@@ -38,6 +39,7 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     loses_power: bool = False
     returns: Literal["first", "last"] = "first"
     keeps_key: bool = False
+    group: str = ""
 
     def __post_init__(self) -> None:
         for name, least in (("writes", 0), ("packets", 1), ("stranded", 0)):

@@ -25,13 +25,12 @@ from splitbrain.reports.sites import RunSites
 from splitbrain.support.units import SECOND
 
 from ..definition.test import Test
-from ..driving.preparation import resolve
 from ..run import RunResult
 from . import sizes
 from .aims import aimed, first_aim, may_choose_faults
 from .site_table import SiteTable
 from .stalls import can_stall, stalling, with_riding_stalls
-from .walks import can_walk, walking
+from .walks import can_walk, is_store, walking
 
 
 @dataclass(frozen=True)
@@ -71,9 +70,7 @@ class Scheduler:
     def __init__(self, test: Test, kinds: Sequence[RunKind], table: SiteTable, fixed: Collection[str] = ()) -> None:
         self._table, self._first_aim = table, first_aim(test)
         self._fixed = {*fixed, *sizes.given(test)}
-        self._ledger = _Ledger(
-            kinds, table.tried, table.take_stall_points(), is_application=resolve(test)[0].fault_model.application
-        )
+        self._ledger = _Ledger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
         self._has_independent_runs = "drawn" in kinds
         self._kinds: list[RunKind] = []
         """The kind of each run so far."""

@@ -1,5 +1,6 @@
 """Draws the scenes of a walk."""
 
+from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from itertools import islice
@@ -12,25 +13,51 @@ from splitbrain.nemesis.draws import weighted
 from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.nemesis.scene import Scene, Way
 from splitbrain.nemesis.selection import allowed, is_swarm, parse
+from splitbrain.systems.groups import defines
 from splitbrain.systems.random_streams import stream
 
+from ..definition.catalogue import is_users
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
 
 
-def can_walk(test: Test) -> bool:
-    """Whether the servers are one group that may be cut, and whose majority should go on. Each needs a client."""
+def is_store(test: Test) -> bool:
+    """Whether the system is searched as a store, and not as an application.
+
+    A lone primary or gateway gives a system the faults of an application. With a bundled workload and without checks of
+    its own, it is a store all the same.
+    """
     system, _ = resolve(test)
-    groups, model = deploy(system, test).groups, system.fault_model
-    is_cluster = 3 <= len(groups) <= test.clients and len({*groups.values()}) == 1
-    is_asked = system.database is None or all(group.clients for group in system.database.groups.values())
-    return is_cluster and is_asked and model.failover != 0 and not model.application and "partition" in _families(test)
+    has_checks = system.database is not None and defines(system.database, "checks")
+    return not system.fault_model.application or not (has_checks or is_users(test.workload))
+
+
+def can_walk(test: Test) -> bool:
+    """Whether a group of servers may be cut, and its majority should go on."""
+    has_failovers = resolve(test)[0].fault_model.failover != 0
+    return has_failovers and is_store(test) and "partition" in _families(test) and bool(_walkable_groups(test))
 
 
 def walking(test: Test, scenes: int) -> Test:
-    """The test with the plan of a walk of so many scenes."""
-    drawn = _scenes(_families(test), test.servers, stream(test.seed, "nemesis", "walk"))
-    return replace(test, plan=Plan((), Outline(test.time), walk=tuple(islice(drawn, scenes))))
+    """The test with the plan of a walk of so many scenes, within one group."""
+    group, size = stream(test.seed, "nemesis", "walk", "group").choice(_walkable_groups(test))
+    drawn = _scenes(_families(test), size, stream(test.seed, "nemesis", "walk"))
+    walk = tuple(replace(scene, group=group) for scene in islice(drawn, scenes))
+    return replace(test, plan=Plan((), Outline(test.time), walk=walk))
+
+
+def _walkable_groups(test: Test) -> list[tuple[str, int]]:
+    """The names and sizes of the groups of three or more servers. The only group of a system needs no name."""
+    system, _ = resolve(test)
+    sizes = Counter(deploy(system, test).groups.values())
+    declared = system.database.groups if system.database else {}
+    if declared and not any(group.clients for group in declared.values()):
+        return []
+    return [
+        (name if len(sizes) > 1 else "", size)
+        for name, size in sizes.items()
+        if 3 <= size <= test.clients and system.fault_model.tolerance(name).cut
+    ]
 
 
 def _families(test: Test) -> set[str]:

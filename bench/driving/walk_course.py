@@ -10,7 +10,7 @@ an absent server returns. So each majority depends on a server with an old or un
 No scene waits longer than it must, and none knows the protocol or the content of a packet.
 """
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from itertools import cycle, islice
 
 from splitbrain.nemesis.aiming import tuning
@@ -37,11 +37,18 @@ class WalkCourse(SteppedCourse):
     """The world tells `count` of the packets. `changes` are the ends of the scenes so far."""
 
     def __init__(
-        self, test: Test, scenes: Sequence[Scene], model: FaultModel, requests: WalkRequests, first: int
+        self,
+        test: Test,
+        scenes: Sequence[Scene],
+        model: FaultModel,
+        groups: Mapping[str, str],
+        requests: WalkRequests,
+        first: int,
     ) -> None:
         super().__init__(test, requests, first, 2 * model.failover if model.failover else tuning.PATIENCE)
         self.count = PacketCount()
-        self._tolerances = model.groups.values()
+        self._members = [name for name, group in groups.items() if scenes[0].group in ("", group)]
+        self._tolerances = [model.tolerance(groups[name]) for name in self._members]
         self.changes: list[Change] = []
         self._scenes, self._requests, self._timeout = scenes, requests, test.timeout
         self._absent: dict[str, int] = {}
@@ -85,12 +92,12 @@ class WalkCourse(SteppedCourse):
     def _serve(self, scene: Scene) -> Attempt:
         """Wait for a leader, read what the last faults may have harmed, and write."""
         requests = self._requests
-        if not (yield from self._until_served(requests.read, self._present)):
+        if not (yield from self._until_served(requests.read, self._asked)):
             return False
         yield from self._read_owed()
         if not scene.keeps_key:
             requests.change_key()
-        if not (yield from self._until_served(requests.write, self._present)):
+        if not (yield from self._until_served(requests.write, self._asked)):
             return False
         self._longest_wait = max(self._longest_wait, self._now - self._changed_at)
         if not scene.keeps_key:  # A leader's first entry takes the place of stranded ones, so it must stay visible.
@@ -129,13 +136,13 @@ class WalkCourse(SteppedCourse):
     def _read_owed(self) -> Steps:
         """The second round has the keys in which servers have differed, and those of clients that had to reconnect."""
         for _ in range(2):
-            reads = (self._requests.read_owed(server, self._short) for server in self._present)
+            reads = (self._requests.read_owed(server, self._short) for server in self._asked)
             yield from self._finish([errand for errands in reads for errand in errands])
 
     def _read_everywhere(self) -> Steps:
         """A server that answers only while it leads is not waited for longer than an election takes."""
         self._patience = self._election
-        for server in self._present:
+        for server in self._asked:
             yield from self._until_served(self._requests.read, [server])
         yield from self._read_owed()
 
@@ -238,16 +245,21 @@ class WalkCourse(SteppedCourse):
 
     @property
     def _minority(self) -> int:
-        return (len(self.count.servers) - 1) // 2
+        return (len(self._members) - 1) // 2
 
     @property
     def _present(self) -> list[str]:
-        return [name for name in self.count.servers if name not in self._absent]
+        return [name for name in self._members if name not in self._absent]
+
+    @property
+    def _asked(self) -> list[str]:
+        """The servers that have clients and are not away. They may be outside the walk's group, as a gateway is."""
+        return [name for name in dict.fromkeys(self._requests.owed.contacts) if name not in self._absent]
 
     @property
     def _serving(self) -> list[str]:
         """The present servers that have served since the last change."""
-        return [name for name in self._present if self._requests.served_at.get(name, -1) >= self._changed_at]
+        return [name for name in self._asked if self._requests.served_at.get(name, -1) >= self._changed_at]
 
     @property
     def _election(self) -> int:

@@ -68,4 +68,4 @@ def _with_writes(scene: Scene, most: int) -> Scene:
 
 def _startable(scenes: Scenes) -> Scenes:
     """A scene that is cut short needs one before it, in which the leader leaves."""
-    return scenes if scenes[0].writes else (Scene(writes=1), *scenes)
+    return scenes if scenes[0].writes else (Scene(writes=1, group=scenes[0].group), *scenes)

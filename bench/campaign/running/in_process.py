@@ -17,6 +17,7 @@ class Here:
     ) -> None:
         self._early = early
         self.interrupted = False
+        self.last_failure: RunResult | None = None
         self._progress = progress
         self._job: Job | None = None
 
@@ -53,3 +54,4 @@ class Here:
 
     def _look(self, result: RunResult) -> None:
         self.interrupted = result.was_stopped
+        self.last_failure = result if result.found_by else None

@@ -1,0 +1,29 @@
+"""Suggests the workload `stale_reads` after a stale read, so that one known weakness does not hide other bugs."""
+
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from splitbrain.errors import SplitbrainError
+from splitbrain.reports.failure import STALE, UNDECIDED
+from splitbrain.reports.summary import Line
+from splitbrain.reports.violation import Violation
+from splitbrain.systems import large_values
+
+from ..definition.catalogue import STALE_READS
+from ..definition.test import Test
+from ..driving.preparation import resolve
+from ..driving.replay_command import command
+
+
+def stale_read_hint(test: Test, violation: Violation | None) -> list[Line]:
+    """The line with the command for that search, if the system has replicas and serves the workload."""
+    if violation is None or violation.kind not in (STALE, UNDECIDED) or test.servers < 2 or test.requests:
+        return []
+    options = tuple(each for each in test.options if each != (large_values.OPTION, "large"))
+    with suppress(SplitbrainError):
+        tolerant = replace(test, workload=STALE_READS, plan=None, options=options)
+        resolve(tolerant)
+        if (words := command(tolerant)).startswith("splitbrain run"):  # not a line of Python
+            return [Line(f"If stale reads are by design, look for lost writes: {words} --until-failure", "command")]
+    return []
