@@ -131,6 +131,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     assertions: tuple[Assertion, ...] = ()
     place: str = ""
     carried_on: str = ""
+    unserved_majority: tuple[str, ...] = ()
+    """The servers that formed a connected majority during a partition, and served no client."""
     cut_short: bool = False
     """Whether the run was interrupted. If it had failed by then, that is its grade."""
 

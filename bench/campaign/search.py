@@ -15,7 +15,7 @@ from ..aiming.search_run import BLAME_SECONDS
 from ..definition.catalogue import SYSTEMS
 from ..directories.directory import place
 from ..driving.preparation import provenance_of
-from ..run import KEEPS_FAILURE, Progress
+from ..run import KEEPS_FAILURE, Progress, RunResult
 from ..worlds.choice import kind_of_test
 from .counting.tally import Tally
 from .running.early_verdicts import EarlyVerdicts
@@ -82,6 +82,11 @@ class Search:
             for row in self._early.unfinished():
                 self._tell(row)
             self._search.save(last=self._series.count - 1)
+
+    @property
+    def last_failure(self) -> RunResult | None:
+        """The result of the last run in this process, if it has failed. Workers send only rows."""
+        return self._here.last_failure
 
     def _run(self) -> None:
         left = self._jobs()

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import budget_of
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
-from splitbrain.reports.record import RunRecord
+from splitbrain.reports.record import EXACT_REPLAY, RunRecord
 from splitbrain.reports.summary import (
     Line,
     event_lines,
@@ -53,6 +53,7 @@ from .option_types import length
 from .recorded_runs import recorded_here, repeated, with_present_command
 from .run_output import brief, explain_hint, shrink_hint, shrunk
 from .simulator_hint import simulator_hint
+from .stale_read_hint import stale_read_hint
 from .terminal import reporter, show, shown_path, table_width
 from .verbosity import verbosity, verbosity_options
 
@@ -105,11 +106,17 @@ def command(
 
 
 def explain_run(
-    directory: Path, shrink_seconds: float, *, events: bool, spare: int = 0, wanted: Filter = KEY_EVENTS
+    directory: Path,
+    shrink_seconds: float,
+    *,
+    events: bool,
+    spare: int = 0,
+    result: RunResult | None = None,
+    wanted: Filter = KEY_EVENTS,
 ) -> Output:
     """Show the explanation of a kept run. Without `events`, it names the command that lists the events.
 
-    `spare` is the number of rows that the caller prints besides.
+    `spare` is the number of rows that the caller prints besides. The run's `result` spares a rerun before shrinking.
     """
     path = Path(shown_path(directory))
     test = recorded_here(path).test
@@ -121,6 +128,7 @@ def explain_run(
     def show_run(remarks: list[Line]) -> None:
         files = [] if events else explain_hint((smallest or results).record, path)
         files += simulator_hint(test, results.record)
+        remarks = [*remarks, *stale_read_hint(test, results.violation)]
         files += [Line(f"Report: {path / REPORT}", "dim")] if (path / REPORT).exists() else []
         if verbosity() == "verbose" or (events and verbosity() == "normal"):
             show([*_lines(path, results, smallest, wanted if events else None), *files, *remarks])
@@ -132,7 +140,7 @@ def explain_run(
         show_run([Line("")])
     if will_shrink:
         with Aftermath("shrinking") as aftermath:
-            remarks, differs = _shrink(path, test, results, shrink_seconds)
+            remarks, differs = _shrink(path, test, results, shrink_seconds, result)
             results = replace(results, record=replace(results.record, again=NO_PROMISE)) if differs else results
         remarks += (Line(f"note: {text}", "unsure") for text in aftermath.notes)
         former, smallest = smallest, _smallest(path)
@@ -178,10 +186,14 @@ def _results(path: Path, test: Test) -> Results:
     return results_of(results.record, history, judged.verdicts)
 
 
-def _shrink(path: Path, test: Test, results: Results, seconds: float) -> tuple[list[Line], bool]:
+def _shrink(
+    path: Path, test: Test, results: Results, seconds: float, result: RunResult | None
+) -> tuple[list[Line], bool]:
     """Repeat the run, and shrink it if the repeat is equal. Returns remarks, and whether the repeat has differed."""
     allowance = Allowance(seconds)
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
+        if result is not None and _is_reproduced(result, results):
+            return shrunk(result, path, allowance, progress)[1], False
         try:
             again = repeated(test, path, allowance, progress)
         except OutOfTime:
@@ -197,6 +209,13 @@ def _shrink(path: Path, test: Test, results: Results, seconds: float) -> tuple[l
             problem, differs = _how_it_differs(path, again), True
     click.echo(printable(f"note: the run is explained as recorded, without shrinking: {problem}"), err=True)
     return [], differs
+
+
+def _is_reproduced(result: RunResult, stored: Results) -> bool:
+    """Whether this is the stored run, and the rerun for its trace has shown that it is deterministic."""
+    record = result.record
+    is_stored = bool(record.event_log) and record.event_log == stored.record.event_log
+    return is_stored and not result.interrupted and record.story is not None and record.again == EXACT_REPLAY
 
 
 def _how_it_differs(path: Path, repeat: RunResult) -> str:

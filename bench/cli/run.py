@@ -106,12 +106,13 @@ def command(
     require_folder(junit)
     series = Series(test.system, runs_dir, seeds or (SEARCHED if until_failure else 1), until_failure)
     keep_failing(lambda: series.has_failed or series.tally.failures)
-    run_many(requested.job(test), series, drawn)
+    kept = run_many(requested.job(test), series, drawn)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
         with Aftermath("its explanation") as aftermath:
             spare = series.printed + 1
-            failure = explain_run(Path(series.failure.directory), shrink_seconds, events=False, spare=spare)[1]()
+            directory = Path(series.failure.directory)
+            failure = explain_run(directory, shrink_seconds, events=False, spare=spare, result=kept)[1]()
         if aftermath.notes:
             show([*row_lines(replace(series.failure, warnings=aftermath.notes))])
     with PRESSES.held():
@@ -152,13 +153,16 @@ def run_one(
     )
 
 
-def run_many(job: Job, series: Series, drawn: str) -> None:
-    """Run a test with the seeds of the series, and keep the runs that do not pass."""
+def run_many(job: Job, series: Series, drawn: str) -> RunResult | None:
+    """Run a test with the seeds of the series, and keep the runs that do not pass. Returns `last_failure`."""
     name = series.tally.name_of(job.test.system)
     announce(f"running {name}, {series.seeds} seeds from {job.test.seed}{drawn}")
+    search = None
     aftermath = Aftermath("the search", lambda: series.tally.failures)
     with reporter(name) as progress, aftermath, suppress(KeyboardInterrupt):
-        Search(job, series, CAMPAIGN, progress, jobs()).run()
+        search = Search(job, series, CAMPAIGN, progress, jobs())
+        search.run()
     with PRESSES.held():
         series.close()
         show([Line(f"note: {text}", "unsure") for text in aftermath.notes])
+    return None if search is None else search.last_failure

@@ -27,6 +27,7 @@ from ..worlds.choice import kind_of_test
 from .commands import keep_failing
 from .jobs import jobs
 from .simulator_hint import simulator_hint
+from .stale_read_hint import stale_read_hint
 from .terminal import Reporter, announce, reporter, rows, show, shown_path, table_width
 from .verbosity import verbosity
 
@@ -108,12 +109,12 @@ def run_and_show(
     if failed:
         raise failed[0]
     with suppress(KeyboardInterrupt):
-        remarks += _losses(result)
+        results = results_of(result.record, result.history, result.verdicts)
+        remarks += (*_losses(result), *stale_read_hint(test, results.violation))
         if verbose:
             whole_run = details(result.record, result.history, result.verdicts, smallest, table_width())
             show((*whole_run, *remarks, Line(""), *_files(result)))
         else:
-            results = results_of(result.record, result.history, result.verdicts)
             small = None if smallest is None else results_of(smallest.record, smallest.history, smallest.verdicts)
             show(brief(results, small, remarks, _files(result), result.history.warnings, spare))
     return result
@@ -206,7 +207,7 @@ def _files(result: RunResult) -> list[Line]:
         beside.append(("Logs", LOGS))
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
     events = [*explain_hint(result.record, result.directory), *simulator_hint(result.test, result.record)]
-    advice = [Line(ADVICE[result.grade])] if result.grade in ADVICE else []
+    advice = [Line(ADVICE[result.grade])] if result.grade in ADVICE and not result.record.unserved_majority else []
     return [
         *advice,
         *events,

@@ -24,6 +24,6 @@ def stale_read_hint(test: Test, violation: Violation | None) -> list[Line]:
     with suppress(SplitbrainError):
         tolerant = replace(test, workload=STALE_READS, plan=None, options=options)
         resolve(tolerant)
-        if (words := command(tolerant)).startswith("splitbrain run"):  # not a line of Python
+        if "splitbrain run" in (words := command(tolerant)):  # not a line of Python
             return [Line(f"If stale reads are by design, look for lost writes: {words} --until-failure", "command")]
     return []

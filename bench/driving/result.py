@@ -24,6 +24,7 @@ from ..judging.measurement import Measurement
 from ..judging.objections import objection_to
 from ..judging.played import Played
 from ..judging.stages import Verdicts
+from ..judging.unserved_majority import unserved_majority
 from .replay_command import again, command, facts
 
 SHOWN_READS = 4
@@ -48,6 +49,9 @@ def record_of(
     warnings = (*(f"{EXCUSED}{each.title}, which --goal {test.goal} does not count" for each in passed_over), *warnings)
     observed = Observed(findings, summary.liveness, summary.crashes, objection, of_world, interrupted)
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
+    outage = unserved_majority(measured)
+    if outage is not None and graded != ("vacuous", outage.sentence):
+        warnings = (*warnings, outage.sentence)
     if of_world is not None and graded != of_world:
         warnings = (of_world[1], *warnings)
     if graded != of_world and grade != "interrupted":
@@ -81,6 +85,7 @@ def record_of(
         objection=of_world or objection,
         assertions=played.world.assertions,
         place=place_of_walk(summary.changes) if grade in ("invalid", "crashed") else "",
+        unserved_majority=outage.servers if outage else (),
         cut_short=bool(played.interrupted),
     )
 

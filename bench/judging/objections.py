@@ -17,6 +17,7 @@ from splitbrain.systems.database import READS
 
 from .fault_coverage import is_any_tested
 from .measurement import Measurement, span_of
+from .unserved_majority import unserved_majority
 from .writes import acknowledged_writes
 
 UNTESTED: Final = (
@@ -37,6 +38,13 @@ NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add"
 
 def objection_to(run: Measurement) -> tuple[Grade, str] | None:
     """The grade and the sentence of the first objection that holds; None if the run proves something."""
+    objection = _first_objection(run)
+    if objection is not None and objection[0] == "vacuous" and (outage := unserved_majority(run)):
+        return "vacuous", outage.sentence  # The system is why so little succeeded, and a longer test would not help.
+    return objection
+
+
+def _first_objection(run: Measurement) -> tuple[Grade, str] | None:
     played = run.played
     healed_at = played.summary.healed_at
     is_application = run.system.fault_model.application

@@ -1,12 +1,22 @@
 """Simulated stores with mistakes in their set-up, with peers at localhost, and with replicas that lag."""
 
+import json
+import py_compile
+import sys
+from contextlib import closing
+
 import pytest
 from lagging_store import Replicas
-from traced import needs_tracer
+from traced import Host, needs_tracer
 
-from splitbrain import Fault, UsageError, run
+from splitbrain import Fault, Test, UsageError, run
+from splitbrain.bench.aiming.scheduler import Scheduler, kinds_of
+from splitbrain.bench.aiming.site_table import SiteTable
+from splitbrain.bench.aiming.walks import walking
+from splitbrain.bench.cli.stale_read_hint import stale_read_hint
 from splitbrain.bench.worlds.databases.localhost_ports import localhost_ports
 from splitbrain.checkers.data_types.durability import MISSING
+from splitbrain.reports.violation import Violation
 
 pytestmark = needs_tracer
 
@@ -91,3 +101,54 @@ def test_bad_localhost_ports_are_refused(declared):
 def test_localhost_ports_need_the_simulator():
     with pytest.raises(UsageError, match="--world simulated"):
         simulated("localhost", world="local")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "servers"), [("blocks", ("n1", "n2")), ("correct", ())])
+def test_a_majority_that_serves_nobody_is_named(name, servers):
+    cut = Fault(family="partition", shape="isolate", on="n3", at="500ms", lasts="6s")
+    record = simulated(name, schedule=[cut], time="7s", rate=5).record
+    assert record.unserved_majority == servers
+    assert any("served nobody" in each for each in (record.sentence, *record.warnings)) == bool(servers)
+
+
+def test_a_store_with_a_lone_primary_begins_with_crash_points_and_has_walks():
+    test = Test(system="lagging_store:grouped", seed=1)
+    assert "walk" in kinds_of(test)
+    assert Scheduler(test, kinds_of(test), SiteTable()).next_test(0, test).test.plan.aim is not None
+
+
+@pytest.mark.slow
+def test_a_walk_stays_within_its_group():
+    test = Test(system="lagging_store:grouped", seed=1, faults="partition", clients=3)
+    result = run(walking(test, 4))
+    isolated = [each.detail.split(" | ") for each in result.record.effects]
+    assert result.grade == "valid"
+    assert len(isolated) == 4
+    assert all(min(sides, key=len) in ("b1", "b2", "b3") for sides in isolated)
+
+
+def test_a_stale_read_suggests_the_tolerant_workload():
+    def hint(system, kind):
+        return stale_read_hint(Test(system=system, seed=1), Violation(kind=kind, found_by="linearizable", sentence=""))
+
+    assert "--workload stale_reads" in hint("lagging_store:correct", "stale read")[0].text
+    assert not hint("lagging_store:correct", "lost write")
+    assert not hint("raft", "stale read")
+
+
+@pytest.mark.slow
+def test_bytecode_does_not_move_the_objects_of_a_python_server(tmp_path):
+    project = tmp_path / "project"
+    project.mkdir()
+    (project / "helper.py").write_text("".join(f"def f{n}(x): return [x, {n}]\n" for n in range(300)))
+    (project / "main.py").write_text("import helper\nprint([id(bytes(size)) for size in range(2, 600, 16)])")
+
+    def addresses(folder):
+        folder.mkdir()
+        with closing(Host(folder)) as host:
+            return json.loads(host.run(sys.executable, "-S", str(project / "main.py")))
+
+    before = addresses(tmp_path / "a")
+    py_compile.compile(project / "helper.py", doraise=True)
+    assert addresses(tmp_path / "b") == before
