@@ -27,11 +27,10 @@ class LogLine(msgspec.Struct, frozen=True, gc=False):
 
 
 class Entry(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
-    """A row of the report's timeline: what `node` did or got at a time, in a `text` and as the `data` itself.
+    """A transfer from `sender` to `node`, or a file system call of `node`: the label of its row, and its `data`.
 
-    `sender` is that of a transfer, and `server` the one that a client asked. `mark` is "violation", "evidence", or
-    "value" if the data has a followed value. Entries with a lower `rank` matter more. `omitted` counts the transfers
-    and calls on files that are left out just before this one.
+    `mark` is "value" if the data contains a followed value. Entries with a lower `rank` matter more. `omitted` counts
+    the transfers and calls that are left out just before this one.
     """
 
     time: int

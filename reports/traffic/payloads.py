@@ -40,14 +40,6 @@ def as_integers(data: bytes, limit: int) -> str:
     return ""
 
 
-def shortened(text: str) -> str:
-    """A shown payload for a line of the terminal. It keeps the end, which has a followed value or the body."""
-    if len(text) <= 160:
-        return text
-    head, tail = re.sub(r" \S{,2}$", "", text[:64]), re.sub(r"^\S{,2} ", "", text[-90:])
-    return f"{head} … {tail}"
-
-
 def around(data: bytes, start: int, end: int) -> str:
     """The bytes from `start` to `end`, with a few of their neighbours."""
     as_words, more = (_as_text, 10) if is_text(data) else (_as_hex, 4)

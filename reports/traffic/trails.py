@@ -12,7 +12,7 @@ from splitbrain.histories.operation import Operation, Value
 from ..story.event_sentences import written
 from ..story.story import Trail
 from ..story.transfer import Transfer
-from ..times import TimeFormat
+from ..trace.table import milliseconds
 from ..words import keyed_request, plain, show
 from .observations import FileCall, Traffic
 from .payloads import around
@@ -47,7 +47,7 @@ class Follower:
     traffic: Traffic
     kills: Mapping[str, Sequence[int]]
     until: int
-    clock: TimeFormat
+    origin: int = 0
 
     def way(self, write: Operation, client: str) -> Way:
         """Where the bytes of the value that a client wrote are found."""
@@ -57,7 +57,7 @@ class Follower:
         return Way(self._handed_on(sent, client, since), stored)
 
     def follow(self, write: Operation, client: str) -> tuple[Trail, list[Sighting]] | None:
-        """The same in words. None if the bytes are found nowhere, or cannot be told apart."""
+        """The same with a line for each server. None if the bytes are found nowhere, or cannot be told apart."""
         (sent, stored), since = self.way(write, client), write.invoked
         is_passed_on = any(each.src != client for each in sent)
         if not is_passed_on and not stored:
@@ -69,17 +69,17 @@ class Follower:
             arrival = self._first_arrival(coming)
             clauses = [self._on_wire(arrival, coming)] if coming or is_passed_on else []
             clauses += [self._in_files(own)] if stored else []
-            lines += [f"{server} {'; it '.join(clauses)}."] if clauses else []
+            lines += [f"{server}: {'; '.join(clauses)}"] if clauses else []
             sightings += [Sighting(each, coming[each].start()) for each in ([arrival] if arrival else [*coming][:1])]
             sightings += [Sighting(each, own[each].start()) for each in [*own][:1]]
         if not is_passed_on and len(self.kills) > 1:
-            lines.append("They are not found in transfers between servers, which may encode the value in another way.")
+            lines.append("Not found in messages between servers, which may encode the value in another way.")
         cut_at = [each.sent for each in self._transfers if len(each.data) < each.size]
         cut_at += [each.time for each in self._writes if len(each.data) < each.size]
         if any(since <= time <= self.until for time in cut_at):
             lines.append("Of some large transfers or writes, only the first bytes were searched.")
-        value, begun = show(written(write), 40), self.clock.at(since)
-        heading = f"The bytes of {value}, from {client}'s {keyed_request(write)} at {begun} to the violation"
+        value, begun = show(written(write), 40), self._at(since)
+        heading = f"Search for the bytes of {value} ({client}: {keyed_request(write)} at {begun})"
         return Trail(heading, tuple(lines)), sightings
 
     @cached_property
@@ -115,30 +115,33 @@ class Follower:
 
     def _on_wire(self, arrival: Transfer | None, coming: _Found) -> str:
         if arrival is not None:
-            return f"gets them from {arrival.src} at {self.clock.at(arrival.arrived)} {_quoted(coming[arrival])}"
+            return f"received from {arrival.src} at {self._at(arrival.arrived)} {_quoted(coming[arrival])}"
         if not coming:
-            return "is not sent them"
+            return "not found in its messages"
         first = next(iter(coming))
-        fate = "never arrive" if first in self.traffic.undelivered else f"arrive at {self.clock.at(first.arrived)}"
-        return f"does not get them ({first.src} sends them at {self.clock.at(first.sent)}, and they {fate})"
+        fate = "dropped" if first in self.traffic.undelivered else f"delayed until {self._at(first.arrived)}"
+        return f"sent by {first.src} at {self._at(first.sent)}, {fate}"
 
     def _in_files(self, own: Mapping[FileCall, re.Match[bytes]]) -> str:
         if not own:
-            return "is not seen to write them to a file"
+            return "not found in its file writes"
         write = next(iter(own))
-        where = f"them to `{plain(write.path, 80)}` at {self.clock.at(write.time)} {_quoted(own[write])}"
+        where = f"to {plain(write.path, 80)} at {self._at(write.time)} {_quoted(own[write])}"
         if write.is_stopped:
-            return f"is stopped by a fault as it begins to write {where}"
+            return f"interrupted write {where}"
         killed = min((time for time in self.kills[write.server] if write.time <= time <= self.until), default=None)
         path = write.path
         for call in self.traffic.file_calls:
             is_meanwhile = call.server == write.server and write.time <= call.time <= (killed or self.until)
             if is_meanwhile and call.path in (path, ""):
                 if call.call == "sync" and not call.is_stopped:
-                    return f"writes {where}, and at {self.clock.at(call.time)} it {call.words(self.clock, 'that file')}"
+                    return f"written {where}; {'interrupted ' * call.is_cut_short}sync at {self._at(call.time)}"
                 path = call.new_path or path
-        end = "" if killed is None else f" before it goes down at {self.clock.at(killed)}"
-        return f"writes {where}, and does not sync that file{end}"
+        end = "" if killed is None else f" before the kill at {self._at(killed)}"
+        return f"written {where}; no sync{end}"
+
+    def _at(self, time: int) -> str:
+        return f"{milliseconds(time - self.origin)} ms"
 
 
 def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, bytes, Transfer]]:

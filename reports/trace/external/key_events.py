@@ -138,6 +138,13 @@ def _required_faults(observed: Observed, until: int) -> Selected:
     faults = active(observed.faults, 0, until)
     for fault in (each for each in faults if each.is_blamed):
         yield fault.ref, Key("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
+        if fault.family in KILLS and fault.place:
+            own = [call for call in observed.traffic.file_calls if call.server == fault.place.server]
+            before = [call for call in own if call.time <= fault.start]
+            for call, rank in zip(reversed(before), (IMPORTANT, IMPORTANT, RELEVANT, CONTEXT), strict=False):
+                yield refs.file_call(call), Key("last calls before the crash point", rank)
+            for call in own[len(before) :][:3]:
+                yield refs.file_call(call), Key("first calls after the restart", CONTEXT)
     if observed.is_minimal or observed.is_scripted:
         key = Key("required fault", IMPORTANT) if observed.is_minimal else Key("earlier fault", RELEVANT)
         yield from ((fault.ref, key) for fault in faults[-MOST_EARLIER_FAULTS:])

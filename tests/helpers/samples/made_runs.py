@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from msgspec.structs import replace
-from oracles.story_reader import untruths
+from oracles.external_trace import mismatches
 
-from splitbrain.bench.inquiry.tellers import FailedRun, story_of_programs
+from splitbrain.bench.inquiry.failed_run import FailedRun
 from splitbrain.bench.judging.played import Played, Summary
 from splitbrain.bench.worlds.world import Trace, WorldRecord
 from splitbrain.histories.event import Completion, Invocation, NemesisEvent
@@ -14,6 +14,7 @@ from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.story.transfer import Transfer
+from splitbrain.reports.trace.rows import row_of
 
 from .handmade import MS, judge, record
 
@@ -22,6 +23,7 @@ class MadeRun:
     def __init__(self, *servers: str) -> None:
         self.servers = ServerRecord(names=servers, asked={}, roles=(), logs=())
         self.events, self.transfers, self.calls, self.effects, self.units = [], [], [], [], []
+        self.undelivered = []
 
     def send(self, src: str, dst: str, at: float, data: bytes, takes: float = 0.1, connection: int = 0) -> None:
         dialler = next((each.src for each in self.transfers if each.connection == connection), src)
@@ -55,19 +57,22 @@ class MadeRun:
         history = History.from_events(sorted(self.events, key=lambda each: each.time))
         verdicts = [] if recorded else [judge(history, "stale read", range(len(history)))]
         made = record(**{"findings": (), "effects": tuple(self.effects), "ended_at": 10_000 * MS, **recorded})
-        trace = Trace(transfers=sorted(self.transfers, key=lambda each: each.arrived), file_calls=self.calls)
+        trace = Trace(
+            transfers=sorted(self.transfers, key=lambda each: each.arrived),
+            undelivered=self.undelivered,
+            file_calls=self.calls,
+        )
         world = WorldRecord(effects=made.effects, servers=self.servers, trace=trace)
         summary = Summary(
             len(history), None, made.ended_at, tuple(self.units), made.findings, made.liveness, changes=changes
         )
         played = Played(history, summary, [each.fault for each in self.units], world)
-        return FailedRun(played=played, events=(), record=made, verdicts=verdicts, minimal=minimal, blamed=blamed)
+        return FailedRun(played=played, record=made, verdicts=verdicts, minimal=minimal, blamed=blamed)
 
-    def told(self, **options: Any) -> list[str]:
-        """The steps and the note of its story, which must be true in time."""
+    def rows(self, *kinds: str, **options: Any) -> list[str]:
+        """The rows of its key events of these kinds, or of all. Also sets `trace`, `story`, `excerpt` and `fields`."""
         failed = self.failed(**options)
-        self.story, _ = story_of_programs(failed)
-        messages = [(each.src, each.dst, each.sent, each.arrived) for each in self.transfers]
-        untrue = untruths(self.story.sentences, failed.history, messages)
-        assert not untrue, untrue
-        return [*(each.text for each in self.story.sentences), self.story.note]
+        self.trace, self.story, self.excerpt = failed.explained()
+        self.fields = dict(self.story.conclusions)
+        assert not (wrong := mismatches(self.trace, failed.played)), wrong
+        return [row_of(event).text for event in self.trace.key_events if event.kind in kinds or not kinds]

@@ -1,4 +1,4 @@
-"""The story of an application is the requests and statements that bear on its failed check."""
+"""The key events of an application are the requests and statements that bear on its failed check."""
 
 import pytest
 from samples.handmade import MS
@@ -30,12 +30,13 @@ class Shop(MadeRun):
         self.serve(f"c{number}", f"POST /orders/{700_000 + number}", at, *commands, status=status)
 
     def check(self, output: str, *commands: str) -> list[str]:
-        """The requests and the faults of the story, after three attempts of the check."""
+        """The requests and the faults among the key events, after three attempts of the check."""
         for at in (7000, 8000, 9000):
             self.serve("c0", "GET /report", at, *commands)
         failed = Finding(monitor="report", sentence=output, node="db", time=9100 * MS, is_check=True)
-        *steps, _, _ = self.told(findings=(failed,))
-        return [each.split("`")[1] if "`" in each else each for each in steps if ", for `" not in each]
+        self.rows(findings=(failed,))
+        events = (each for each in self.trace.key_events[:-1] if "response to" not in each.details)
+        return [each.message.data if each.message else each.text for each in events]
 
 
 def test_the_id_is_followed_through_a_fault() -> None:
@@ -48,9 +49,11 @@ def test_the_id_is_followed_through_a_fault() -> None:
     shop.calls.append(FileCall("db", 261 * MS, "sync", "appendonly.aof"))
     attempt = ["POST /orders/700002", "RPUSH charges 700002"]
     steps = shop.check("charged twice: [700002]", "LINDEX charges 2 => 700002")
-    assert steps == [*attempt, "api is killed", "api starts again", *attempt, "LINDEX charges 2"]
+    assert steps == [*attempt, "kill api", "restart api", *attempt, "LINDEX charges 2"]
     events = "\n".join(each.text for each in shop.story.events)
     assert [events.count(word) for word in (attempt[1], "GET /report", "AUTH", "secret", ".aof")] == [2, 1, 0, 0, 0]
+    assert "secret" not in repr(shop.trace)
+    assert [each.sends[0].message.data for each in shop.trace.key_events if each.sends] == ["2", "3", "700002"]
 
 
 def test_commands_that_are_sent_together_keep_their_order() -> None:
@@ -79,7 +82,7 @@ def test_a_wrong_total_leads_to_the_operation_that_was_done_by_half() -> None:
     shop.order(3, 300, "DECR stock => 0", status=None)
     shop.fault("kill", "api", 301, 350)
     steps = shop.check("the sum is 99", "GET stock => 96", "GET sold => 3")
-    assert steps[:3] == ["POST /orders/700003", "DECR stock", "api is killed"]
+    assert steps[:3] == ["POST /orders/700003", "DECR stock", "kill api"]
 
 
 @pytest.mark.parametrize(

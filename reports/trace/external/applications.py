@@ -1,0 +1,158 @@
+"""Selects the requests, statements, log lines and faults that bear on a failed check of an application."""
+
+from collections.abc import Iterator, Sequence
+from statistics import median_low
+from typing import Final
+
+from splitbrain.nemesis.family import KILLS
+
+from ...faults import active
+from ...named_values import named_by, words_of
+from ...record import Finding
+from ...traffic.chains import REACTION, Chains
+from ...traffic.conflicts import writes
+from ...traffic.selection import Selection
+from ...traffic.wording import request_text
+from ...words import clipped, counted
+from ..schema import CONTEXT, IMPORTANT, RELEVANT, Field, Key
+from . import refs
+from .builder import Highlights
+from .faults import BLOCKING, InjectedFault
+from .observed import Observed
+from .refs import Selected
+
+MOST_FAULTS, MOST_LINES = 4, 3
+MOST_IMPORTANT: Final = 6
+"""The number of requests that even the shortest output shows."""
+
+
+def check_highlights(observed: Observed, failed: Finding) -> Highlights | None:
+    """Follows the first value that the check printed, or else the rows that it read.
+
+    None for an assertion that no decoded request relates to.
+    """
+    selection = _selection(observed, failed)
+    if failed.is_assertion and not selection.chosen:
+        return None
+    value, operations = next(iter(selection.named.items()), ("", ()))
+    since = operations[0].invoked if operations else failed.time
+    faults = observed.effective_faults(failed.time)
+    faults = _disturbing(faults, selection) if selection.work else _nearest(faults, since)
+
+    selected = [
+        (fault.ref, Key("fault near the requests", RELEVANT if index else IMPORTANT))
+        for index, fault in enumerate(faults)
+    ]
+    selected += _requests(observed, selection)
+    decoded = {
+        selection.chains.operation(each) for each in selection.chosen if each.client not in observed.servers.names
+    }
+    for operation in (each for each in operations if each not in decoded):
+        is_complete = refs.outcome(operation).time <= failed.time
+        ref = refs.outcome(operation) if is_complete else refs.invocation(operation)
+        selected.append((ref, Key("named by the check", IMPORTANT)))
+
+    fields = list(_fields(selection))
+    lines = list(_lines_with(observed, value, since, has_requests=bool(selection.work)))
+    if not (lines or selection.work):
+        lines += _last_lines(observed, faults)
+        if value and observed.servers.logs:
+            fields.append(Field(f"Log lines with {clipped(value, 40)}", "none"))
+    return Highlights(
+        selected=selected + lines,
+        fields=fields,
+        focus=median_low(each.sent for each in selection.work) if selection.work else None,
+        routine=_routine(observed, selection) if selection.chosen else (),
+        words=selection.words,
+    )
+
+
+def _selection(observed: Observed, failed: Finding) -> Selection:
+    operations = [each for each in observed.operations.values() if each.invoked <= failed.time]
+    if failed.is_assertion:  # The check is the test program that has just run, if the assertion is one of its own.
+        checker = failed.node
+        since = max((each.invoked for each in operations if each.node == checker), default=failed.time)
+    else:
+        checker, since = "", max((each.completed or each.invoked for each in operations), default=0)
+    started = observed.run.record.started_at
+    exchanges = [each for each in observed.network.exchanges if started <= each.sent <= failed.time]
+    chains = Chains(exchanges, operations, observed.servers.names)
+    return Selection(chains, failed.sentence, named_by(failed.sentence, operations), since, checker)
+
+
+def _requests(observed: Observed, selection: Selection) -> Selected:
+    """An immediate response is part of its request's row."""
+    network = observed.network
+    for index, exchange in enumerate(selection.chosen):
+        reason = "related request" if exchange in selection.work else "read by the check"
+        key = Key(reason, IMPORTANT if index < MOST_IMPORTANT else RELEVANT)
+        request, *responses = exchange.last_pieces
+        yield from ((ref, key) for ref in network.refs_of(request))
+        if responses and network.immediate_response(request) is None:
+            is_acknowledgement = (exchange.is_http or writes(exchange)) and not exchange.is_disturbed
+            key = Key(reason, CONTEXT) if is_acknowledgement else key
+            yield from ((ref, key) for ref in network.refs_of(responses[0]))
+
+
+def _fields(selection: Selection) -> Iterator[Field]:
+    open_transactions = [each for each in selection.chosen if each.is_left_open]
+    if open_transactions:
+        yield Field(
+            "No commit recorded",
+            ", ".join(f"{each.client} → {each.server} #{each.connection}" for each in open_transactions),
+        )
+    for exchange in selection.chosen:
+        if exchange.request and (repeats := selection.repeats(exchange)):
+            yield Field(f"Sent {counted(repeats, 'more time')}", clipped(request_text(exchange.request), 60))
+
+
+def _disturbing(faults: Sequence[InjectedFault], selection: Selection) -> list[InjectedFault]:
+    """The faults that delayed or cut off one of the requests, and then the kills of their services."""
+    work = selection.work
+    nodes = {node for each in work for node in (each.client, each.server)}
+    faults = [fault for fault in faults if nodes.intersection(fault.targets)]
+    blocking: list[InjectedFault] = []
+    for each in sorted((each for each in work if each.is_disturbed), key=lambda each: each.sent):
+        meanwhile = active(faults, each.sent, each.returned or each.end + REACTION)
+        blocking += (fault for fault in meanwhile if fault.family in BLOCKING)
+    first, last = min(each.sent for each in work), max(each.end for each in work)
+    kills = [each for each in faults if each.family in KILLS and each.start >= first]
+    during = [each for each in kills if each.start <= last]
+    losses = [each for each in kills if each.harms_files]
+    return list(dict.fromkeys((*blocking[:2], *kills[:1], *blocking, *during, *losses[:1])))[:MOST_FAULTS]
+
+
+def _nearest(faults: Sequence[InjectedFault], time: int) -> list[InjectedFault]:
+    def distance(fault: InjectedFault) -> int:
+        return max(0, fault.start - time, 0 if fault.stop is None else time - fault.stop)
+
+    return sorted(faults, key=distance)[:MOST_FAULTS]
+
+
+def _lines_with(observed: Observed, value: str, since: int, *, has_requests: bool) -> Selected:
+    recent = (line for line in observed.servers.logs if since <= line.time <= observed.failed_at)
+    lines = [line for line in recent if value in words_of(line.text)]
+    if has_requests:  # Database logs and access logs would only repeat them.
+        lines = [line for line in lines if line.server not in observed.databases and " HTTP/1." not in line.text]
+    for line in (*lines[: MOST_LINES - 1], *lines[-1:]):
+        yield refs.log(line), Key(f"contains {clipped(value, 40)}", IMPORTANT)
+
+
+def _last_lines(observed: Observed, faults: Sequence[InjectedFault]) -> Selected:
+    """The last line of each server, if it came after the first fault. It may show that the server gave up."""
+    if not faults:
+        return
+    first = min(fault.start for fault in faults)
+    recent = (line for line in observed.servers.logs if first <= line.time <= observed.failed_at)
+    last = {line.server: line for line in recent if line.text.strip()}
+    for line in sorted(last.values(), key=lambda line: line.time)[:MOST_LINES]:
+        yield refs.log(line), Key("last output", RELEVANT)
+
+
+def _routine(observed: Observed, selection: Selection) -> set[object]:
+    """The transfers of handshakes and of the check's retries, and the file system calls of databases."""
+    exchanges = observed.network.exchanges
+    routine = {*selection.retries, *(each for each in exchanges if each.is_handshake)}
+    transfers = {transfer for each in routine for transfer in each.transfers}
+    transfers -= {transfer for each in exchanges if each not in routine for transfer in each.transfers}
+    return {*transfers, *(call for call in observed.traffic.file_calls if call.server in observed.databases)}

@@ -1,0 +1,137 @@
+"""Selects the messages and file writes that carried the values of a counterexample."""
+
+from collections.abc import Collection, Iterator, Mapping
+from functools import cached_property
+from pathlib import PurePosixPath
+from typing import Final
+
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.family import KILLS
+
+from ...faults import active
+from ...story.event_sentences import LATE, denied, written
+from ...story.story import Trail
+from ...story.values import mentions
+from ...traffic.trails import Follower, Sighting
+from ...traffic.whereabouts import Whereabouts
+from ...words import plain
+from ..schema import CONTEXT, IMPORTANT, RELEVANT, Field, Key
+from . import refs
+from .faults import BLOCKING, loss_text
+from .observed import Observed
+from .refs import Selected
+
+MOST_FOLLOWED: Final = 2
+
+CutLinks = Mapping[int | None, Collection[tuple[str, str]]]
+"""The directed links that each fault affects, by its unit."""
+
+
+class WrittenValues:
+    """Follows the write that the `culprit` missed, and the write whose value it returned instead."""
+
+    def __init__(self, observed: Observed, culprit: Operation, links: CutLinks) -> None:
+        self._observed, self._culprit, self._links = observed, culprit, links
+        self._reader = observed.server_of(culprit)
+        self._responded = observed.contacts.answered_at(self._reader, culprit) or observed.failed_at
+        self._kills = [fault for fault in observed.faults if fault.family in KILLS]
+        killed_at = {
+            name: [kill.start for kill in self._kills if name in kill.targets] for name in observed.servers.names
+        }
+        self._follower = Follower(observed.traffic, killed_at, observed.failed_at, observed.run.record.started_at)
+        violation = observed.run.violation
+        contradicts = violation.contradicts if violation else None
+        self._contradicted = None if contradicts is None else observed.operations.get(contradicts)
+
+    @cached_property
+    def followed(self) -> list[tuple[Trail, list[Sighting]]]:
+        culprit, observed = self._culprit, self._observed
+        seen = culprit.input[0] if culprit.f == "cas" and isinstance(culprit.input, tuple) else culprit.output
+        earlier = (each for each in observed.operations.values() if each.invoked <= observed.failed_at)
+        sources = [each for each in earlier if written(each) == seen][-1:]
+        counterexample = observed.failure.operations if observed.failure else ()
+        others = (observed.operations.get(each.index) for each in reversed(counterexample))
+        candidates = filter(None, (self._contradicted, *sources, *others))
+        writes = {each.index: each for each in candidates if written(each) is not None and each != culprit}
+        trails = (self._follower.follow(each, each.node or "") for each in list(writes.values())[:MOST_FOLLOWED])
+        return list(filter(None, trails))
+
+    def selected(self) -> Selected:
+        network, missed = self._observed.network, self._missed
+        if missed is not None:
+            yield from self._copies(missed)
+            if not missed.was_copied:
+                yield from self._last_peer_message(missed.server, missed.write.invoked, missed.acknowledged)
+            for transfer in self._observed.traffic.transfers:
+                if (transfer.sent, transfer.src, transfer.dst) == (
+                    missed.acknowledged,
+                    missed.server,
+                    missed.write.node,
+                ):
+                    yield from ((send, Key("acknowledgement", IMPORTANT)) for send in network.refs_of(transfer)[:-1])
+        if self._responded - self._culprit.invoked >= LATE:
+            yield from self._last_peer_message(self._reader, self._culprit.invoked, self._responded)
+
+    def fields(self) -> Iterator[Field]:
+        """Where the missed value was when it was acknowledged, and which file lost it."""
+        missed = self._missed
+        if missed is None:
+            return
+        kills = [kill for kill in self._kills if missed.acknowledged <= kill.start <= self._responded]
+        if facts := missed.at_acknowledgement({kill.family for kill in kills}):
+            yield Field(f"Value {missed.value} when acknowledged", "; ".join(facts))
+        if missed.has_not_reached(self._reader, self._responded):
+            yield Field(f"Value {missed.value} at the failure", f"not found in messages to {self._reader}")
+        losses = (
+            loss
+            for kill in kills
+            for loss in sorted(kill.losses, key=lambda loss: loss.server != missed.server)
+            # A directory that loses its name takes its files with it.
+            if any(PurePosixPath(path).is_relative_to(loss.path) for path in missed.files(loss.server, kill.start))
+        )
+        if loss := next(losses, None):
+            yield Field(f"Lost in {loss.server}/{plain(loss.path)}", loss_text(loss))
+
+    @cached_property
+    def _missed(self) -> Whereabouts | None:
+        """None if the culprit did not miss a write, or if the traffic does not show the acknowledgement."""
+        observed, write = self._observed, self._contradicted
+        if write is None or write.outcome != "ok" or denied(write) or not write.precedes(self._culprit):
+            return None
+        server = observed.server_of(write)
+        acknowledged = observed.contacts.answered_at(server, write)
+        if acknowledged is None or written(write) is None or mentions(self._culprit.output, written(write)):
+            return None
+        way = self._follower.way(write, write.node or "")
+        return Whereabouts(observed.traffic, way, write, server, observed.servers.names, acknowledged)
+
+    def _copies(self, missed: Whereabouts) -> Selected:
+        """The first transfer of the value to each server, and each server's first write and sync of it."""
+        reason = f"contains the bytes of {missed.value}"
+        for copy in missed.copies:
+            key = Key(reason, IMPORTANT if copy.dst == self._reader else RELEVANT)
+            yield from ((ref, key) for ref in self._observed.network.refs_of(copy))
+            for fault in active(self._observed.faults, copy.sent, copy.sent):
+                if (
+                    copy.is_late
+                    and fault.family in BLOCKING
+                    and (copy.src, copy.dst) in self._links.get(fault.unit, ())
+                ):
+                    yield fault.ref, Key("fault on the link of the value", IMPORTANT)
+        for server in missed.servers:
+            kills = (
+                kill.start for kill in self._kills if server in kill.targets and kill.start >= missed.write.invoked
+            )
+            until = min((self._responded, *kills))
+            rank = RELEVANT if until < self._responded else CONTEXT
+            for path, write in list(missed.files(server, until).items())[:1]:
+                yield refs.file_call(write), Key(reason, rank)
+                later = (call for call in missed.calls(server, until) if call.time >= write.time)
+                for sync in [call for call in later if call.call == "sync" and call.path in (path, write.path, "")][:1]:
+                    yield refs.file_call(sync), Key("next sync of the file", rank)
+
+    def _last_peer_message(self, server: str, first: int, last: int) -> Selected:
+        arrivals = (each for each in reversed(self._observed.traffic.transfers) if first <= each.arrived <= last)
+        from_peers = (each for each in arrivals if each.dst == server and each.src in self._observed.servers.names)
+        if message := next(from_peers, None):
+            yield self._observed.network.refs_of(message)[-1], Key("last peer message before the response", RELEVANT)

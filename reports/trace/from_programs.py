@@ -1,0 +1,53 @@
+"""The trace of a failed run of external programs, of an application, or in real time."""
+
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from ..record import Finding
+from ..server_record import Entry
+from ..story.story import Story, Trail
+from .external.applications import check_highlights
+from .external.builder import Highlights, TraceBuilder
+from .external.key_events import failure_events
+from .external.observed import Observed
+from .external.written_values import CutLinks, WrittenValues
+from .schema import Trace
+from .story import story_of
+
+EVENT_TYPES: Final = {
+    **{kind: kind for kind in ("invoke", "complete", "role", "file", "log", "event")},
+    **dict.fromkeys(("fault", "heal", "stall"), "fault"),
+    **dict.fromkeys(("send", "deliver", "drop"), "transfer"),
+}
+"""The documented `type` of each kind of event in the JSON output."""
+MOST_EVENTS: Final = 120
+
+
+class Explained(NamedTuple):
+    """A trace, and the summaries of it that `results.json` and `servers.json` contain."""
+
+    trace: Trace
+    story: Story
+    excerpt: tuple[Entry, ...] = ()
+
+
+def trace_of_programs(observed: Observed, links: CutLinks, *, is_application: bool) -> Explained:
+    highlights, trails = _highlights(observed, links, is_application)
+    builder = TraceBuilder(observed, highlights)
+    trace = builder.trace()
+    story = story_of(trace, EVENT_TYPES if observed.traffic.transfers else {}, MOST_EVENTS)
+    return Explained(trace, replace(story, trails=trails), tuple(builder.excerpt()))
+
+
+def _highlights(observed: Observed, links: CutLinks, is_application: bool) -> tuple[Highlights, tuple[Trail, ...]]:
+    source = observed.failure and observed.failure.source
+    if isinstance(source, Finding) and (source.is_check or is_application):
+        return check_highlights(observed, source) or Highlights(list(failure_events(observed))), ()
+    selected, culprit = list(failure_events(observed)), observed.run.culprit
+    if culprit is None or not observed.traffic.transfers:
+        return Highlights(selected), ()
+    values = WrittenValues(observed, culprit, links)
+    offsets = dict(sighting for _, sightings in values.followed for sighting in sightings)
+    highlights = Highlights([*selected, *values.selected()], list(values.fields()), offsets=offsets)
+    return highlights, tuple(trail for trail, _ in values.followed)

@@ -1,0 +1,74 @@
+"""Compares the trace of external programs with the raw recording. It shares no code with the trace builder."""
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from splitbrain.bench.judging.played import Played
+from splitbrain.reports.trace.schema import Event, Trace
+
+STOPS = ("kill", "pause", "crash", "corruption", "disk.loss", "disk.reorder", "disk.torn", "power")
+
+
+def mismatches(trace: Trace, played: Played) -> list[str]:
+    """Empty if every row is a recorded event, in order, and no key event shows a stopped server at work."""
+    recorded = set(_recorded(played))
+    observed = (event for event in trace.events if event.kind not in ("violation", "crash"))
+    return [
+        *(f"not recorded: {event}" for event in observed if _identity(event) not in recorded),
+        *(f"out of order: {b}" for a, b in pairwise(trace.events) if b.time < a.time or b.id <= a.id),
+        *(f"before its cause: {event}" for event in trace.events if (event.cause or 0) > event.id),
+        *_acts_while_stopped(trace, played),
+    ]
+
+
+def _identity(event: Event) -> tuple[object, ...]:
+    match event.kind:
+        case "invoke" | "complete":
+            return event.kind, event.time, event.operation
+        case "deliver" | "drop":
+            return event.kind, event.time, event.sender, event.node, event.sent
+        case "send":
+            return "send", event.time, event.node, event.sends[0].to
+        case "file":
+            return "file", event.time, event.node, event.files[0].call, event.files[0].path
+        case "fault":
+            return "fault", event.time, event.fault
+        case "heal" | "stall":
+            return "nemesis", event.time
+    return event.kind, event.time, event.node, event.role
+
+
+def _recorded(played: Played) -> Iterator[tuple[object, ...]]:
+    world = played.world
+    for each in played.history.operations:
+        yield from (("invoke", each.invoked, each.index), ("complete", each.completed, each.index))
+    for each in world.trace.transfers:
+        yield from (("deliver", each.arrived, each.src, each.dst, each.sent), ("send", each.sent, each.src, each.dst))
+    yield from (("drop", each.sent, each.src, each.dst, each.sent) for each in world.trace.undelivered)
+    yield from (("file", each.time, each.server, each.call, each.path) for each in world.trace.file_calls)
+    for each in played.history.nemesis:
+        yield from (("fault", each.time, each.unit), ("nemesis", each.time))
+    yield from (("fault", time, effect.unit) for effect, time in played.power_failures)
+    heals = (each.time for each in played.history.nemesis if each.what == "heal")  # A heal cuts disk stalls short.
+    yield from (("fault", time, effect.unit) for time in heals for effect, due in played.power_failures if time < due)
+    yield from (("role", each.start, each.server, each.role) for each in world.servers.roles)
+    yield from (("log", each.time, each.server, "") for each in world.servers.logs)
+    yield from (("event", each.time, each.server, "") for each in world.events)
+
+
+def _acts_while_stopped(trace: Trace, played: Played) -> Iterator[str]:
+    stops = {effect.unit for effect in played.effects if effect.family in STOPS}
+    invoked = {each.index: each.invoked for each in played.history.operations if each.outcome == "ok"}
+    stopped_at: dict[str, int] = {}
+    for event in trace.key_events:
+        if event.fault in stops and event.kind == "fault":
+            stopped_at |= dict.fromkeys(event.targets, event.time)
+        elif event.fault in stops:
+            stopped_at = {name: time for name, time in stopped_at.items() if name not in event.targets}
+        is_working = event.kind in ("send", "file") and event.node in stopped_at
+        has_sent = event.kind == "deliver" and stopped_at.get(event.sender, event.time) < event.sent
+        has_served = event.kind == "complete" and stopped_at.get(event.server, event.time) < invoked.get(
+            event.operation, 0
+        )
+        if is_working or has_sent or has_served:
+            yield f"acts while stopped: {event}"
