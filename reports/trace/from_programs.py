@@ -44,10 +44,11 @@ def _highlights(observed: Observed, links: CutLinks, is_application: bool) -> tu
     source = observed.failure and observed.failure.source
     if isinstance(source, Finding) and (source.is_check or is_application):
         return check_highlights(observed, source) or Highlights(list(failure_events(observed))), ()
-    selected, culprit = list(failure_events(observed)), observed.run.culprit
+    culprit = observed.run.culprit
     if culprit is None or not observed.traffic.transfers:
-        return Highlights(selected), ()
+        return Highlights(list(failure_events(observed))), ()
     values = WrittenValues(observed, culprit, links)
+    selected = failure_events(observed, set(values.blocking_faults()))
     offsets = dict(sighting for _, sightings in values.followed for sighting in sightings)
     highlights = Highlights([*selected, *values.selected()], list(values.fields()), offsets=offsets)
     return highlights, tuple(trail for trail, _ in values.followed)

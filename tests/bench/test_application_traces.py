@@ -62,7 +62,7 @@ def test_commands_that_are_sent_together_keep_their_order() -> None:
     commands = b"*1 $5 MULTI *2 $4 INCR $6 700001 *1 $4 EXEC ".replace(b" ", b"\r\n")
     shop.send("api", "db", 150, commands, connection=99)
     shop.send("db", "api", 151, b"+OK\r\n+QUEUED\r\n*1\r\n:1\r\n", connection=99)
-    assert shop.check("700001 is lost")[1:4] == ["MULTI", "INCR 700001", "EXEC"]
+    assert shop.check("700001 is lost")[1] == "MULTI; INCR 700001; EXEC"
 
 
 def test_a_wrong_total_leads_to_the_writes_that_overlap() -> None:

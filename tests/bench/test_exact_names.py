@@ -22,7 +22,7 @@ from splitbrain.histories.operation import Operation, Outcome, Value
 from splitbrain.reports.explain import explain
 from splitbrain.reports.failure import cause, cause_formerly
 from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.story.sketch import sketch
+from splitbrain.reports.trace.from_history import trace_of_history
 
 REFUSED: Sequence[Step] = [
     (0, "write", 140, None, "ok", 10, 20),
@@ -100,9 +100,8 @@ def test_the_refused_write_is_in_the_sentence_the_evidence_and_the_story() -> No
     sentence, _, row, _ = explain(verdict, history, 0)
     assert sentence.endswith("140 → 157 by process 1 took effect, although it was refused at 0.040 s")
     assert row.endswith("would explain the answer if it took effect")
-    story = sketch(history, [verdict], None)
-    assert story is not None
-    assert [each.operation for each in story.sentences] == [0, 1, 2]
+    trace = trace_of_history(JudgedRun(record(findings=()), history, [verdict]))
+    assert {each.operation for each in trace.key_events} == {0, 1, 2}
 
 
 def test_a_later_read_of_another_value_clears_the_refused_write() -> None:

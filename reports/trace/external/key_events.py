@@ -1,7 +1,7 @@
 """Selects the key events of each kind of failure from operations, faults, roles and logs."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Final
 
 from splitbrain.checkers.linearizability.evidence.other_keys import ANOTHER_KEY, write_to_another_key
@@ -23,8 +23,8 @@ MOST_OPERATIONS: Final = 6
 MOST_EARLIER_FAULTS: Final = 8
 
 
-def failure_events(observed: Observed) -> Selected:
-    """The events that the rule for this kind of failure selects."""
+def failure_events(observed: Observed, involved: Collection[InjectedFault] = ()) -> Selected:
+    """The events that the rule for this kind of failure selects. The traffic may show that faults were `involved`."""
     failure = observed.failure
     if failure is None:
         return
@@ -35,7 +35,7 @@ def failure_events(observed: Observed) -> Selected:
     elif failure.kind == "liveness":
         yield from _unserved_requests(observed, failure.time)
     elif failure.evidence is not None and failure.operations:
-        yield from _counterexample(observed, failure.evidence)
+        yield from _counterexample(observed, failure.evidence, involved)
 
 
 def key_events(observed: Observed, selected: Iterable[tuple[Ref, Key]]) -> dict[Ref, Key]:
@@ -58,7 +58,7 @@ def key_events(observed: Observed, selected: Iterable[tuple[Ref, Key]]) -> dict[
     return {ref: key for ref, key in keys.items() if ref.time <= until}
 
 
-def _counterexample(observed: Observed, evidence: Evidence) -> Selected:
+def _counterexample(observed: Observed, evidence: Evidence, involved: Collection[InjectedFault]) -> Selected:
     indexes = {each.index for each in evidence.operations}
     if evidence.anomaly == ANOTHER_KEY and (write := write_to_another_key(observed.run.history, evidence)):
         indexes.add(write.index)
@@ -73,7 +73,7 @@ def _counterexample(observed: Observed, evidence: Evidence) -> Selected:
         return
     for operation in operations:
         yield refs.outcome(operation), Key("counterexample", ESSENTIAL if operation in operations[-3:] else IMPORTANT)
-    yield from faults_and_failovers(observed, operations)
+    yield from faults_and_failovers(observed, operations, involved)
 
     # A read that fills a cache too late returns a valid result itself, so no counterexample contains it.
     on_key = [each for each in observed.operations.values() if each.key == operations[-1].key]

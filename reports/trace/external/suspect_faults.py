@@ -1,6 +1,6 @@
 """Selects the faults and leader changes that most likely bear on a counterexample."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from splitbrain.histories.operation import Operation
@@ -21,12 +21,12 @@ ELECTION: Final = SECOND
 """A new leader may be noticed this long after the end of the fault that caused the election."""
 
 
-def faults_and_failovers(observed: Observed, operations: Sequence[Operation]) -> Selected:
+def faults_and_failovers(
+    observed: Observed, operations: Sequence[Operation], involved: Collection[InjectedFault]
+) -> Selected:
     """The last of the `operations` has the invalid result."""
-    first = min(each.invoked for each in operations)
-    last = max(refs.outcome(each).time for each in operations)
-    failovers = _failovers(observed, [observed.server_of(each) for each in operations], first, last)
-    for index, fault in enumerate(_suspects(observed, operations, failovers, first, last)):
+    failovers = _failovers(observed, [observed.server_of(each) for each in operations], *_extent(operations))
+    for index, fault in enumerate(_suspects(observed, operations, failovers, involved)):
         yield fault.ref, Key("fault near the counterexample", RELEVANT if index else IMPORTANT)
     for leader in failovers:
         yield refs.role(leader), Key("leader change", IMPORTANT)
@@ -70,10 +70,14 @@ def _deposing(observed: Observed, leader: RoleSpan) -> list[InjectedFault]:
 
 
 def _suspects(
-    observed: Observed, operations: Sequence[Operation], failovers: Sequence[RoleSpan], first: int, last: int
+    observed: Observed,
+    operations: Sequence[Operation],
+    failovers: Sequence[RoleSpan],
+    involved: Collection[InjectedFault],
 ) -> list[InjectedFault]:
     """The likeliest first: data losses, stops of the responding server, and the fault during the last failover."""
     *others, culprit = operations
+    first, last = _extent(operations)
     server = observed.server_of(culprit)
     contradicted_at = min(culprit.invoked, max((each.invoked for each in others), default=culprit.invoked))
     earlier, during, recent = (active(observed.faults, since, last) for since in (0, first, contradicted_at))
@@ -82,7 +86,7 @@ def _suspects(
     losses[1:] = sorted(losses[1:], key=lambda each: "(torn" not in each.detail)[:1]
     stops = [each for each in recent if each.family in STOPS and server in each.targets]
     at_failover = [fault for leader in failovers[-1:] for fault in active(during, leader.start, leader.start)]
-    blamed = [each for each in earlier if each.is_blamed]
+    blamed = [each for each in earlier if each.is_blamed or each in involved]
     likely = list(dict.fromkeys((*blamed, *losses, *stops[:1], *_by_weight(at_failover)[:1], *stops[-1:])))
     if len(likely) >= FEWEST_FAULTS:
         return likely[: max(MOST_SUSPECTS, len(blamed) + 1)]
@@ -91,6 +95,10 @@ def _suspects(
     last_kill = [] if others and during else kills[-1:]
     possible = (*likely, *_by_weight(recent)[:1], *last_kill, *_by_weight(recent), *_by_weight(during))
     return list(dict.fromkeys(possible))[:FEWEST_FAULTS]
+
+
+def _extent(operations: Sequence[Operation]) -> tuple[int, int]:
+    return min(each.invoked for each in operations), max(refs.outcome(each).time for each in operations)
 
 
 def _by_weight(faults: Sequence[InjectedFault]) -> list[InjectedFault]:

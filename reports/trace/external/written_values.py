@@ -17,7 +17,7 @@ from ...traffic.whereabouts import Whereabouts
 from ...words import plain
 from ..schema import CONTEXT, IMPORTANT, RELEVANT, Field, Key
 from . import refs
-from .faults import BLOCKING, loss_text
+from .faults import BLOCKING, InjectedFault, loss_text
 from .observed import Observed
 from .refs import Selected
 
@@ -55,6 +55,14 @@ class WrittenValues:
         writes = {each.index: each for each in candidates if written(each) is not None and each != culprit}
         trails = (self._follower.follow(each, each.node or "") for each in list(writes.values())[:MOST_FOLLOWED])
         return list(filter(None, trails))
+
+    def blocking_faults(self) -> Iterator[InjectedFault]:
+        """The faults that held the missed value up on its way to another server."""
+        for copy in self._missed.copies if self._missed else ():
+            for fault in active(self._observed.faults, copy.sent, copy.sent):
+                is_on_link = (copy.src, copy.dst) in self._links.get(fault.unit, ())
+                if copy.is_late and fault.family in BLOCKING and is_on_link:
+                    yield fault
 
     def selected(self) -> Selected:
         network, missed = self._observed.network, self._missed
@@ -111,13 +119,6 @@ class WrittenValues:
         for copy in missed.copies:
             key = Key(reason, IMPORTANT if copy.dst == self._reader else RELEVANT)
             yield from ((ref, key) for ref in self._observed.network.refs_of(copy))
-            for fault in active(self._observed.faults, copy.sent, copy.sent):
-                if (
-                    copy.is_late
-                    and fault.family in BLOCKING
-                    and (copy.src, copy.dst) in self._links.get(fault.unit, ())
-                ):
-                    yield fault.ref, Key("fault on the link of the value", IMPORTANT)
         for server in missed.servers:
             kills = (
                 kill.start for kill in self._kills if server in kill.targets and kill.start >= missed.write.invoked
