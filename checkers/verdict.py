@@ -1,7 +1,7 @@
 """`Verdict` is the result of a checker: valid, invalid or unknown, with a reason and evidence."""
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
+from dataclasses import InitVar, dataclass, field
 from dataclasses import replace as replace_data
 from enum import StrEnum
 from typing import ClassVar, Final, cast
@@ -39,6 +39,38 @@ class Dependency:
     kind: str = ""
 
 
+@dataclass(frozen=True)
+class PossibleState:
+    """A state that the failing operation could have met, and the index of the operation that produced it, if known.
+
+    Either the model has `expected` another response ("" if it names none), or the response fits but `excludes` the
+    operation with that index.
+    """
+
+    state: str
+    produced_by: int | None
+    expected: str
+    excludes: int | None
+
+
+@dataclass(frozen=True)
+class StuckPoint:
+    """The end of the longest partial linearization: its length, some possible states, and the operations to show."""
+
+    linearized: int
+    states: tuple[PossibleState, ...]
+    operations: tuple[Operation, ...]
+    order: InitVar[Sequence[int]] = ()
+
+    def __post_init__(self, order: Sequence[int]) -> None:
+        object.__setattr__(self, "_order", order)  # It is no field, because it is too long for JSON results.
+
+    @property
+    def partial(self) -> Sequence[int]:
+        """The indexes of the linearized operations, in their order."""
+        return cast(Sequence[int], vars(self)["_order"])
+
+
 @dataclass(frozen=True, repr=False)
 class Evidence:
     """Operations of one key that cannot be linearized, reached from the whole history by sound relaxations only.
@@ -54,6 +86,9 @@ class Evidence:
     at which a reader should look first, `states` what the state can have been just before it returned, in words, given
     these operations, and `answers` what it could have answered, given all other answers: empty if not verified.
     `formerly` is the less exact name that earlier versions gave to this anomaly; "" if they gave the same.
+
+    If no short proof is found, `stuck` describes the point where the search got stuck. `is_proof` is false if the
+    `operations` only illustrate the violation, and the verdict also rests on the rest of the history.
 
     Of transactions, the checker itself says what is wrong, in `sentences`, the first of which sums it up. They call the
     operations T1, T2, … in their order here. `cycle` says why each comes before the next, the last before the first.
@@ -73,6 +108,8 @@ class Evidence:
     sentences: tuple[str, ...] = ()
     cycle: tuple[Dependency, ...] = ()
     formerly: str = ""
+    stuck: StuckPoint | None = None
+    is_proof: bool = True
 
     def __repr__(self) -> str:
         """What is wrong, and which operations show it, in a line."""

@@ -157,15 +157,31 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "a queue that delivers again when an acknowledgement is lost, or two leaders",
     ),
     "found empty, yet was not": (
-        "A queue was found empty although there was an element in it all the time.",
+        "A queue or a stack was found empty although there was an element in it all the time.",
         "a dequeue answered by a replica that lags behind, or elements hidden until they are acknowledged",
     ),
     "dequeued before it was enqueued": (
         "An element was taken out before it was put in.",
         "an answer to another request, or a recorder that mixes up times",
     ),
+    "element nobody pushed": (
+        "A pop or a peek returned an element that no client pushed.",
+        "a response to another request, or a container that was not empty before the test",
+    ),
+    "seen before it was pushed": (
+        "A pop or a peek returned an element before its push was invoked.",
+        "a response to another request, or a recorder that mixes up times",
+    ),
+    "popped twice": (
+        "Two pops returned an element that was pushed once.",
+        "a pop that reads and removes in two steps, the ABA problem, or two leaders",
+    ),
+    "stale peek": (
+        "A peek returned an element that had already been removed.",
+        "a peek served by a cache or by a lagging replica",
+    ),
     "out of order": (
-        "An element overtook one that had been put in before it.",
+        "An element was returned while another one had to leave first.",
         "elements put back after a client gave up, or several queues behind one name",
     ),
     "not linearizable": (

@@ -13,7 +13,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from . import objects
 from .anomaly_context import MOST_OBSERVERS, Case
-from .implied_values import can_be_composed, given, installs, left, refused, shown
+from .implied_values import WRITERS, can_be_composed, given, installs, left, refused, shown
 from .words import answer, either, name, noun, request, show
 
 LONGEST_TEXT: Final = 2_000
@@ -220,7 +220,7 @@ def _generic(case: Case) -> str:
         return f"{_did(case, case.culprit)}; given the other answers, it had to be {either(case.answers)}"
     if case.culprit is not None and case.constraints == 1:
         return f"{_did(case, case.culprit)}, which no order of the operations allows"
-    if case.culprit is not None and shown(case.culprit):
+    if case.culprit is not None and (shown(case.culprit) or case.culprit.f not in WRITERS):
         return f"{_did(case, case.culprit)}, and no order of {many} that respects real time allows it"
     return f"no order of {many}{_of_key(case, ' on ')} that respects real time explains what they returned"
 
@@ -241,6 +241,7 @@ SENTENCES: Final[dict[str, tuple[Finder, ...]]] = {
     "element nobody added": (objects.element_from_nowhere,),
     "element nobody enqueued": (objects.element_from_nowhere,),
     "dequeued twice": (objects.taken_twice,),
+    "popped twice": (objects.popped_twice,),
     "out of order": (objects.overtaken,),
     "went back": (objects.went_back,),
     "two owners": (objects.held_by_two,),

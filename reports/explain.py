@@ -25,6 +25,7 @@ from .cycles import cycle_svg
 from .faults import Span, active, in_words, series_in_words, spans
 from .implied_values import READS, WRITERS, given, refused
 from .implied_values import shown as shown_by
+from .stuck_point import state_lines, stuck_headline
 from .times import TimeFormat, format_of
 from .words import answer, error_of, keyed_request, name, request, show
 
@@ -237,11 +238,11 @@ def _explanation(
     # A sentence names completions only; the rows show invocations too, which may need more digits to tell apart.
     answered = {operation.completed for operation in operations if operation.completed is not None}
     sentence, fine = clock.apart(answered), clock.apart(answered | {each.invoked for each in operations})
-    constraints = len(evidence.constraints)
+    constraints = len(evidence.constraints) if evidence.is_proof else 1  # Only the culprit is certain then.
     case = Case(
         evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, sentence, evidence.answers
     )
-    return Explanation(
+    words = Explanation(
         anomaly=evidence.anomaly,
         key=name(evidence.key),
         headline=headline(replace(case, has_tags=has_tags, refusals=refusals, elsewhere=elsewhere)),
@@ -251,6 +252,15 @@ def _explanation(
         faults=_faults_in_words(operations, faults, clock),
         about=about(evidence.anomaly),
     )
+    if evidence.stuck is None or culprit is None:
+        return words
+    if evidence.anomaly == UNNAMED or not evidence.is_proof:
+        when = sentence.when(culprit.completed)
+        words = replace(words, headline=stuck_headline(evidence, evidence.stuck, culprit, when))
+    as_recorded = replace(evidence, optional=frozenset(), relaxed=())
+    near = (recorded.get(each.index, each) for each in evidence.stuck.operations)
+    rows = tuple(replace(_row(each, as_recorded, fine), name=f"operation {each.index}") for each in near)
+    return replace(words, rows=rows, steps=tuple(state_lines(evidence.stuck, culprit)), omitted=0, later=0)
 
 
 def _elsewhere(evidence: Evidence, history: History) -> Operation | None:

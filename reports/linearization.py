@@ -4,13 +4,18 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
-from json import dumps
 from math import inf
 from typing import Final
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.linearizability.longest_order.dead_end import Refusal, return_of
 from splitbrain.checkers.linearizability.longest_order.find import WINDOW, Order, longest_order
+from splitbrain.checkers.linearizability.longest_order.state_text import (
+    expected_outputs,
+    expected_text,
+    state_text,
+    value_text,
+)
 from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.linearizability.ties import loosened, settled
 from splitbrain.checkers.models import values
@@ -22,6 +27,7 @@ from splitbrain.histories.operation import Operation, Value
 from .clients import client_names, renamed
 from .judged_run import JudgedRun
 from .order_layout import Bar, Layout, layout
+from .stuck_point import elided
 from .times import format_of
 from .words import answer, clipped, name, plain, request
 
@@ -91,12 +97,13 @@ def _linearization(run: JudgedRun, history: History, model: Model, verdict: Verd
         if each.f in model.functions:
             objects[model.partition(each)].append(each)
     keys = sorted(objects, key=lambda key: -len(objects[key])) if verdict else _invalid_keys(run, verdict)
-    culprits = {evidence.culprit for evidence in verdict.evidence}
+    culprits = {each.culprit: each.stuck.partial if each.stuck else () for each in verdict.evidence}
     words, drawings = _Words(run, history, model), []
     for key in keys[:KEYS]:
         operations, before = loosened(model, objects[key]) if history.coarse and not verdict else (objects[key], {})
         suspect = next((each for each in operations if each.index in culprits), None)
-        order = longest_order(model, operations, clock, suspect, before)
+        partial = culprits[suspect.index] if suspect and not history.coarse else ()
+        order = longest_order(model, operations, clock, suspect, before, partial)
         if order is not None and (order.operations if verdict else order.dead_end):
             drawings.append(words.drawing(key, order, operations))
     return Linearization(bool(verdict), drawings, len(keys))
@@ -157,7 +164,7 @@ class _Words:
         facts = {**facts, **{label: text for label, text in known.items() if text}}
         label = _label(operation, 26)
         return Bar(
-            operation, self._names[operation.process], role, label, _short(state, 20), self._by(operation), facts
+            operation, self._names[operation.process], role, label, elided(state, 20), self._by(operation), facts
         )
 
     def _row(self, refusal: Refusal, wrong: Operation) -> StateRow:
@@ -172,28 +179,22 @@ class _Words:
     def _reason(self, refusal: Refusal, wrong: Operation) -> str:
         if refusal.displaces is not None:
             return f"the answer fits, but then {self._by(refusal.displaces)} has no place"
-        outputs = [output for output, _ in self._model.step(refusal.state, wrong)]
+        outputs = expected_outputs(self._model, refusal.state, wrong)
         if not outputs:
             return f"in this state, the model does not allow {self._by(wrong)}"
-        # Some models also accept None, from a system that leaves the answer out.
-        outputs = [each for each in outputs if each is not None] or outputs
         if len(outputs) == 1 and (elements := _other_elements(outputs[0], wrong.output)):
             return f"the answer {elements}"
-        if outputs == [refusal.state]:
-            allowed = self._states(outputs)
-        elif self._model.agrees is values.same or all(isinstance(each, int | str | None) for each in outputs):
-            allowed = " or ".join(dict.fromkeys(map(_value, outputs)))
-        else:  # Only the model's `agrees` knows what these outputs mean.
+        allowed = renamed(expected_text(self._model, refusal.state, wrong), self._names)
+        if not allowed:
             return f"the model does not allow the answer {answer(wrong, LONG)} here"
-        allowed, answered = _apart(allowed, _value(wrong.output))
+        allowed, answered = _apart(allowed, value_text(wrong.output))
         return f"the answer would be {allowed}, not {answered}"
 
     def _by(self, operation: Operation) -> str:
         return f"{self._names[operation.process]}'s {_label(operation, LONG)}"
 
     def _states(self, states: Sequence[State]) -> str:
-        describe = _value if self._model.describe_state is values.show else self._model.describe_state
-        described = (renamed(str(describe(each)), self._names) or "empty" for each in states)
+        described = (renamed(state_text(self._model, each), self._names) for each in states)
         return " or ".join(dict.fromkeys(described))
 
 
@@ -209,7 +210,7 @@ def _label(operation: Operation, limit: int) -> str:
     asked, answered = request(operation, 10_000), answer(operation, 10_000)
     if operation.f == "cas":
         asked = asked.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
-    return clipped(asked, limit) + ("" if answered == "done" else f" → {_short(answered, limit)}")
+    return clipped(asked, limit) + ("" if answered == "done" else f" → {elided(answered, limit)}")
 
 
 def _other_elements(allowed: object, answered: Value) -> str:
@@ -219,21 +220,9 @@ def _other_elements(allowed: object, answered: Value) -> str:
     if not values.SIMPLE.issuperset(map(type, (*allowed, *answered))):
         return ""  # A model may keep other elements in a form of its own.
     differences = {"lacks": allowed.difference(answered), "has in addition": frozenset(answered) - allowed}
-    return " and ".join(f"{verb} {clipped(_value(those), LONG // 2)}" for verb, those in differences.items() if those)
-
-
-def _value(value: object) -> str:
-    """A state or an output in JSON's notation, like the answers beside it. Sets are sorted, so that pages are equal."""
-    if isinstance(value, frozenset):
-        return f"{{{', '.join(sorted(map(_value, value)))}}}"
-    if type(value) is tuple:
-        return f"[{', '.join(map(_value, value))}]"
-    return dumps(value, ensure_ascii=False) if isinstance(value, int | str | None) else repr(value)
-
-
-def _short(text: str, limit: int) -> str:
-    """The text without its middle, because strings and queues grow at their end."""
-    return text if len(text) <= limit else f"{text[: limit // 3]}…{text[-(2 * limit // 3) :]}"
+    return " and ".join(
+        f"{verb} {clipped(value_text(those), LONG // 2)}" for verb, those in differences.items() if those
+    )
 
 
 def _apart(one: str, other: str) -> tuple[str, str]:

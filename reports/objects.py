@@ -48,6 +48,19 @@ def taken_twice(case: Case) -> Iterator[str]:
                 )
 
 
+def popped_twice(case: Case) -> Iterator[str]:
+    """The culprit and another pop returned a value that was pushed once."""
+    if (second := case.culprit) is None or second.f != "pop":
+        return
+    pushes = sum(each.f == "push" and _key(each.input) == _key(second.output) for each in case.scope)
+    for first in _answered(case, "pop"):
+        if first is not second and _got(first, second.output) and pushes == 1:
+            yield (
+                f"process {second.process} popped {show(second.output, 40)}{_of(case, ' from ')}{_at(case, second)}, "
+                f"although it was pushed only once and process {first.process} popped it{_at(case, first)}"
+            )
+
+
 def overtaken(case: Case) -> Iterator[str]:
     """A value was dequeued although one that had been enqueued before it was still there."""
     enqueues = [each for each in case.operations if each.f == "enqueue" and each.outcome == "ok"]

@@ -11,5 +11,5 @@ def smallest(verdicts: Sequence[Verdict]) -> History | None:
 
     Operations of which only the call counts have no outcome there.
     """
-    proofs = [evidence.constraints for verdict in verdicts for evidence in verdict.evidence]
+    proofs = [evidence.constraints for verdict in verdicts for evidence in verdict.evidence if evidence.is_proof]
     return History(min(proofs, key=lambda proof: len(proof))) if proofs else None

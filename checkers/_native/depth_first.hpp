@@ -53,11 +53,17 @@ public:
     }
 
     std::vector<int32_t>& order() { return window_.order; }
+    // The partial linearization with which the search first reached its deepest event.
+    std::vector<int32_t> deepest_order() const {
+        std::vector<int32_t> order(window_.order.begin(), window_.order.begin() + static_cast<std::ptrdiff_t>(shared_));
+        order.insert(order.end(), undone_.rbegin(), undone_.rend());
+        return order;
+    }
     uint64_t configurations() const { return seen_.size(); }
     int32_t deepest() const { return deepest_; }
     uint64_t bytes() const {
         return seen_.bytes() + frames_.size() * sizeof(Frame) + masks_.size() * sizeof(uint64_t) +
-               (choices_.capacity() + window_.order.size()) * sizeof(int32_t);
+               (choices_.capacity() + window_.order.size() + undone_.size()) * sizeof(int32_t);
     }
 
 private:
@@ -94,6 +100,8 @@ private:
         }
         if (position_ > deepest_) {
             deepest_ = position_;
+            shared_ = window_.order.size();
+            undone_.clear();
             held_at_deepest_ = seen_.size();
         }
         if (position_ == end) return true;
@@ -129,6 +137,7 @@ private:
         }
         window_.state = frame.state;
         std::copy(masks_.end() - window_.words(), masks_.end(), window_.mask.begin());
+        while (shared_ > frame.order_size) undone_.push_back(window_.order[--shared_]);
         window_.order.resize(frame.order_size);
         if (frame.taken < 0) --window_.used[~frame.taken];
         frame.taken = nothing;
@@ -139,6 +148,8 @@ private:
     Meter& meter_;
     int32_t position_ = 0, deepest_ = 0;
     uint64_t held_at_deepest_ = 0;
+    size_t shared_ = 0;            // how many operations the current order has in common with the deepest one
+    std::vector<int32_t> undone_;  // the rest of the deepest order, from its end
     bool started_ = false;
     std::vector<Frame> frames_;
     std::vector<uint64_t> masks_;

@@ -22,7 +22,7 @@ struct Answer {
     Outcome outcome = Outcome::unknown;
     Way way = Way::all;
     Reason reason = Reason::none;  // why it is unknown
-    std::vector<int32_t> order;    // a linearization, if valid
+    std::vector<int32_t> order;    // a linearization; if invalid, perhaps a partial one up to `operation`
     int32_t operation = -1;        // that of the event reached, or at whose return there was no way to go on
     int32_t since = -1;            // by a segment: that of the event from which on there is no order, whatever was before
     std::vector<int32_t> states;   // breadth first, invalid: those that were possible just before that event
@@ -114,6 +114,9 @@ private:
     bool is_answer(Outcome outcome, Way way) {
         answer_.outcome = outcome;
         answer_.way = way;
+        // The search of a register looks ahead, so it may stop before the longest partial linearization ends.
+        if (outcome == Outcome::invalid && !Model::is_register && answer_.operation == operation_of(depth_.deepest()))
+            answer_.order = depth_.deepest_order();
         return true;
     }
 

@@ -54,7 +54,7 @@ def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budg
     same_hints = model.access is not None or model.name.partition(":")[0] == "bank"
     for name in _others(model, verdict.evidence):
         other = by_name(name)
-        if same_hints and any(_proves(each, other) for each in verdict.evidence):
+        if same_hints and any(each.is_proof and _proves(each, other) for each in verdict.evidence):
             continue
         models = (other, *_with_true_deletes(other, history))
         if all(_accepts(each, history, replace(budget, seconds=seconds)) for each in models):

@@ -6,6 +6,7 @@ from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 from math import inf
+from time import process_time
 
 from msgspec import Struct, structs
 
@@ -48,8 +49,6 @@ LISTED = 1_000
 SHOWN = 6
 """How many operations of a conflict are named in its reason."""
 
-ADVICE = "give the check more {}, or test with values that are written once, or with fewer clients on one key"
-
 UNSETTLED = "clients return and call again within one time stamp, and no order was found: record finer times"
 
 
@@ -81,7 +80,7 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
 
     The verdict comes first, since finding evidence may take longer, and people wait.
     """
-    clock = Deadline(budget)
+    clock, begun = Deadline(budget), process_time()
     known = from_columns(model, history, clock) if engine is None else Known()
     if known.is_all():
         with clock.stopped():
@@ -119,7 +118,7 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
             yield decided
     if any(each.validity is Validity.INVALID for each in decided):
         with without_collector():
-            _add_evidence(model, objects, present, results, evidence, clock)
+            _add_evidence(model, objects, present, results, evidence, clock, process_time() - begun)
         yield judgements()
 
 
@@ -273,16 +272,21 @@ def _add_evidence(
     results: Mapping[Value, EngineResult],
     evidence: dict[Value, Evidence],
     clock: Deadline,
+    searched: float,
 ) -> None:
-    """Evidence for those objects that went wrong first, of those that are looked at."""
-    from .evidence.find import evidence_for
+    """Evidence for those objects that went wrong first, of those that are looked at.
 
-    clock = clock.share(_patience(clock.budget, sum(map(len, present.values()))))
+    `searched` is the processor time of the verdict. An engine that kept no partial linearization must search again.
+    """
+    from .evidence.from_dead_end import counterexample
+
+    patience = _patience(clock.budget, sum(map(len, present.values())))
+    overall, clock = clock.share(2 * (patience + searched)), clock.share(patience)
     invalid = [key for key, result in results.items() if result.validity is Validity.INVALID and key not in evidence]
     culprits = {key: _culprit(model, present[key], results[key], clock) for key in invalid[:LOCATED]}
 
     def whole(key: Value, share: Deadline) -> Evidence | None:
-        return evidence_for(model, objects[key], results[key], culprits[key], share)
+        return counterexample(model, objects[key], results[key], culprits[key], share, overall)
 
     evidence |= _first_evidence(culprits, whole, REPORTED - len(evidence), clock)
 
@@ -320,6 +324,9 @@ def _culprit(
 
     if result.conflict is not None:
         return max(result.conflict.operations, key=_return)
+    if result.partial:
+        linearized = set(result.partial)
+        return min((each for each in present if each.index not in linearized), key=_return)
     model = model.specialised(present) if model.specialised else model
     return culprit_of(model, present, clock.limits(CONFIGURATIONS + PER_OPERATION * len(present)))
 
@@ -346,8 +353,10 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
         at = "" if begin is None or reached.completed is None else f" at {(reached.completed - begin) / 1e9:.3f} s"
         returned = sum(_return(each) < _return(reached) for each in operations)
         got = f"; it got to the return of operation {reached.index}{at}, {returned} of {len(operations)} operations"
+    from .undecided import advice_for
+
     more = next((each for each in ("configurations", "memory") if each in result.reason), "time")
-    return f"{result.reason}{got}; {ADVICE.format(more)}"
+    return f"{result.reason}{got}; {advice_for(model, operations, more)}"
 
 
 def _objects(model: Model, history: History, known: Known) -> dict[Value, list[Operation]]:

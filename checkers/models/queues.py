@@ -8,22 +8,22 @@ from splitbrain.histories.operation import Operation, Value
 
 from .drains import as_dequeues
 from .model import ANY, Anomaly, Model, State, Step, unnamed
-from .programs import Do, Elements, Instruction, Programmed
+from .programs import Do, Elements, Instruction, NoProgramError, Programmed
 from .step_kinds import kind
 from .values import canonical
 
 
 def queue() -> Model:
-    """A queue with `enqueue` and `dequeue`, empty at first."""
+    """A queue with `enqueue`, `dequeue` and `peek`, empty at first."""
     return Model(
         name="queue",
-        functions=frozenset({"enqueue", "dequeue"}),
+        functions=frozenset({"enqueue", "dequeue", "peek"}),
         initial=(),
         step=PROGRAMMED,
-        is_read=lambda each: each.f == "dequeue" and each.outcome == "ok" and each.output is None,
+        is_read=lambda each: each.f == "peek" or (each.f == "dequeue" and each.outcome == "ok" and each.output is None),
         observes=observes,
         adapt=as_dequeues,
-        summary="empty at first: dequeue → the oldest value, null if there is none; drain → all values",
+        summary="empty at first: dequeue and peek → the oldest value, null if there is none; drain → all values",
         others=frozenset({"drain"}),
         anomaly=anomaly,
     )
@@ -42,7 +42,7 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
                 f"operation {operation.index} enqueues nil, which dequeue answers of an empty queue", operation.index
             )
         return ((ANY, (*values, operation.input)),)
-    return ((values[0], values[1:]),) if values else ((None, ()),)
+    return ((values[0], values if operation.f == "peek" else values[1:]),) if values else ((None, ()),)
 
 
 def program(operation: Operation) -> Sequence[Instruction]:
@@ -50,6 +50,8 @@ def program(operation: Operation) -> Sequence[Instruction]:
     if operation.f == "enqueue":
         step((), operation)  # which raises where nil is enqueued
         return [Instruction(Do.APPEND, 0, Elements((operation.input,)))]
+    if operation.f == "peek":
+        raise NoProgramError
     if operation.outcome != "ok":
         return [Instruction(Do.DROP, 0)]
     empty = operation.output is None
@@ -79,6 +81,6 @@ def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[
 
 def _value(operation: Operation) -> Hashable:
     """The value, in `canonical` form, that was put in or got out; ANY of a dequeue of unknown outcome."""
-    if operation.f == "enqueue":
+    if operation.f in ("enqueue", "push"):
         return canonical(operation.input)
     return canonical(operation.output) if operation.outcome == "ok" else ANY

@@ -191,7 +191,8 @@ def test_text_that_nothing_spells() -> None:
 def test_models_without_sentences_of_their_own_are_described_in_general() -> None:
     steps: list[Step] = [(0, "enqueue", 1, None, "ok", 0, 50), (1, "dequeue", None, 2, "ok", 60, 90)]
     assert headline(steps, "not linearizable") == (
-        "no order of these 2 operations on x that respects real time explains what they returned"
+        "process 1 was answered 2 to dequeue on x at 0.090 s, "
+        "and no order of these 2 operations that respects real time allows it"
     )
 
 

@@ -45,7 +45,7 @@ class SearchResult(Struct, frozen=True):
     linearization, if there is one. `operation` is how far the search got: the one at whose return there was no way to
     go on. Without LIVE that is the end of the shortest prefix that is not linearizable; breadth first, `states` are
     those possible just before. By a segment, there is no order from the call or return of `since` on, whatever was
-    before.
+    before. If there is no linearization, `order` is empty, or a partial one that ends at the return of `operation`.
     """
 
     valid: bool | None

@@ -88,7 +88,9 @@ def result_of(decision: kernel.Decision, linear: str = "") -> EngineResult:
     """A decision of native code as a result. `linear` names the engine that decides without a search."""
     engine = "search" if decision.needs_search else linear
     validity = _VALIDITY[decision.valid]
-    return EngineResult(validity, decision.rows, "", decision.configurations, engine, _why(engine), native=True)
+    order, partial = ((), decision.rows) if decision.valid is False else (decision.rows, ())
+    work = decision.configurations
+    return EngineResult(validity, order, "", work, engine, _why(engine), native=True, partial=partial)
 
 
 _VALIDITY: Final = {True: Validity.VALID, False: Validity.INVALID, None: Validity.UNKNOWN}

@@ -38,7 +38,7 @@ class EngineResult(Struct, frozen=True):
     `order` holds the indexes of the operations of a linearization when it is valid. `reason` says why it is unknown,
     and `reached`, where that is known, at the return of which operation the engine gave up. `work` counts the steps it
     took. `engine` names it, `choice` says why it was taken, `native` whether native code gave the answer. `conflict` is
-    given by engines that know what went wrong.
+    given by engines that know what went wrong, and `partial` by searches: the partial linearization that got furthest.
     """
 
     validity: Validity
@@ -50,6 +50,7 @@ class EngineResult(Struct, frozen=True):
     conflict: Conflict | None = None
     native: bool = False
     reached: int | None = None
+    partial: Sequence[int] = ()
 
 
 @dataclass(frozen=True)

@@ -40,7 +40,7 @@ AnyColumns: TypeAlias = RegisterColumns | TableColumns | CellColumns
 class Decision(Struct, frozen=True, gc=False):
     """The result for one of many keys. `rows` is a verified linearization, as rows of the history.
 
-    `needs_search` says that no engine of linear time applies.
+    For an invalid key, it may be a partial one. `needs_search` says that no engine of linear time applies.
     """
 
     valid: bool | None

@@ -27,6 +27,9 @@ ENGINES: Final = (
     Engine("queues", "queue", ".specialists.queues:decide"),
     Engine("bags", "bag", ".specialists.bags:decide"),
     Engine("locks", "mutex", ".specialists.locks:decide"),
+    Engine("peeked-queues", "queue", ".specialists.unique_values:peeked_queues", share=0.5),
+    Engine("stacks", "stack", ".specialists.unique_values:stacks", share=0.5),
+    Engine("priority-queues", "priority-queue", ".specialists.unique_values:priority_queues", share=0.5),
     Engine(
         "ranks", "queue", ".specialists.repeated_value_queues:decide", "values are enqueued more than once", share=0.5
     ),

@@ -76,6 +76,7 @@ def _result_of(answer: SearchResult, rows: Sequence[Operation], limits: Limits) 
     if answer.valid is None:
         reason = limit_reached(answer.reason, limits)
         return EngineResult(Validity.UNKNOWN, reason=reason, work=work, native=native, reached=reached)
+    order = tuple(rows[number].index for number in answer.order)
     if not answer.valid:
-        return EngineResult(Validity.INVALID, work=work, native=native, reached=reached)
-    return EngineResult(Validity.VALID, tuple(rows[number].index for number in answer.order), work=work, native=native)
+        return EngineResult(Validity.INVALID, work=work, native=native, reached=reached, partial=order)
+    return EngineResult(Validity.VALID, order, work=work, native=native)

@@ -24,6 +24,7 @@ from .confirm import REFERENCE, is_evidence, when
 from .excerpt import Part, prefix, windows
 from .naming import called, with_anomaly
 from .reduce import Reduction, fails
+from .soundness import omissions_are_sound
 from .stale_read import first_stale_read
 from .zone_conflicts import conflicts
 
@@ -32,6 +33,9 @@ LARGE: Final = 2_000
 
 SMALL: Final = 150
 """Operations of an object up to which all that led to what went wrong is looked at first."""
+
+FEW: Final = 60
+"""A part with more operations is reduced only if it is a sound excerpt already."""
 
 CANDIDATES: Final = 6
 """How many of the smallest conflicts are made as small as they can be, to choose among them."""
@@ -167,11 +171,18 @@ def _from_parts(
     clock: Deadline,
 ) -> Evidence | None:
     for part in parts:
+        if len(part.forms) > FEW and model.access is None and not _is_sound(model, operations, part, culprit):
+            continue  # as when a write that timed out long ago depends on the omitted operations
         if len(part.forms) <= LARGEST and fails(model, part.forms, clock):
             evidence = _confirmed(model, operations, present, part, culprit, clock)
             if evidence is not None:
                 return with_anomaly(model, operations, evidence, clock)
     return None
+
+
+def _is_sound(model: Model, operations: Sequence[Operation], part: Part, culprit: Operation) -> bool:
+    whole = part.evidence(model, {form.index for form in part.forms}, operations, culprit)
+    return omissions_are_sound(model, operations, whole)
 
 
 def from_failing_prefix(model: Model, operations: Sequence[Operation], clock: Deadline = UNLIMITED) -> Evidence | None:

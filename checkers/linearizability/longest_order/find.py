@@ -7,9 +7,9 @@ tries the other orders of the last operations. So the work in Python grows only 
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
-from typing import Final
+from typing import Any, Final
 
 from splitbrain.histories.operation import Operation
 
@@ -51,14 +51,18 @@ def longest_order(
     clock: Deadline,
     suspect: Operation | None = None,
     before: Mapping[int, int] = {},
+    partial: Sequence[int] = (),
 ) -> Order | None:
     """The order that explains the answers of one object up to the latest return; None if none is found in time.
 
     `suspect` is an operation near which the order probably ends. It only saves time. `before` has the order of each
-    client's operations where equal times make them overlap, as `ties.loosened` gives it.
+    client's operations where equal times make them overlap, as `ties.loosened` gives it. `partial` is the partial
+    linearization with which the verdict's search got stuck. Only its end is searched again.
     """
     operations = relevant(model, operations)
     try:
+        if len(partial) > 2 * WINDOW and not before and (resumed := _resumed(model, operations, partial, clock)):
+            return resumed
         proposed, stuck = _until_first_failure(model, operations, before, clock, suspect)
         model = model.specialised(operations) if model.specialised else model
         order = _followed(model, proposed, clock)
@@ -66,6 +70,25 @@ def longest_order(
         return None
     if stuck is not None:
         order = _to_dead_end(model, operations, before, order, stuck, clock)
+    return order if _is_verified(model, operations, order) else None
+
+
+def _resumed(model: Model, operations: Sequence[Operation], partial: Sequence[int], clock: Deadline) -> Order | None:
+    """The longest order that begins like `partial`, found by a model that starts in the state near its end."""
+    model = model.specialised(operations) if model.specialised else model
+    left = {each.index: each for each in operations}
+    start = _followed(model, [left.pop(index) for index in partial[: -2 * WINDOW]], clock)
+    if not start.points or len(start.points[-1].after) > 1:
+        return None
+    # The other hints may assume the model's own initial state.
+    hints: dict[str, Any] = {"is_read": model.is_read, "agrees": model.agrees, "beside": model.beside}
+    later = Model(model.name, model.functions, start.points[-1].after[0], model.step, **hints)
+    linearized = set(partial[-2 * WINDOW :])
+    suspect = min((each for each in left.values() if each.index not in linearized), key=return_of)
+    rest = longest_order(later, [*left.values()], clock, suspect)
+    if rest is None or rest.dead_end is None:
+        return None
+    order = Order((*start.operations, *rest.operations), rest.points, replace(rest.dead_end, is_complete=False))
     return order if _is_verified(model, operations, order) else None
 
 

@@ -80,13 +80,19 @@ class _Search:
                 else:
                     answer = self._run_deep(share) or self._run_broad(share)
                 if answer is not None:
-                    return answer
+                    return self._with_partial_order(answer)
                 share *= 2
             reason = Reason.CONFIGURATIONS
         except SpentError as spent:
             reason = spent.args[0]
         reached = self._operation(max(self.depth.position, self.breadth.position))
         return SearchResult(None, reason=reason, operation=reached, configurations=self.used)
+
+    def _with_partial_order(self, answer: SearchResult) -> SearchResult:
+        looks_ahead = isinstance(self.columns, RegisterColumns)
+        if answer.valid or looks_ahead or answer.operation != self._operation(self.depth.position):
+            return answer
+        return replace(answer, order=unwound(self.depth.trail))
 
     def _run_deep(self, share: int) -> SearchResult | None:
         if self.way is Way.BREADTH:
@@ -216,8 +222,8 @@ class DepthFirst:
         self._at = at
         if at > self.position:
             self.position, self._held_at_furthest = at, self._seen.size
-        if at == end:
             self.trail = configuration[3]
+        if at == end:
             return True
         if self._seen.add(at, configuration):
             self._frames.append((at, configuration, window.choices(at, configuration, ~events[at])))

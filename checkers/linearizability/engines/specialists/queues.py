@@ -82,6 +82,8 @@ def contents_of(operations: Sequence[Operation]) -> Contents | Conflict:
     contents = Contents()
     items: dict[Hashable, Item] = {}
     for operation in operations:
+        if operation.f == "peek":
+            raise InapplicableError("the history has peeks")
         if operation.f == "enqueue":
             value = canonical(operation.input)
             if value is None:

@@ -41,6 +41,8 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
     initial, turns = plain(model)
     if initial != ():
         raise InapplicableError("the queue is not empty at first")
+    if any(each.f == "peek" for each in operations):
+        raise InapplicableError("the history has peeks")
     enqueues = [(each, canonical(each.input)) for each in operations if each.f == "enqueue"]
     if any(value is None for _, value in enqueues):
         raise InapplicableError("nil is enqueued")

@@ -1,0 +1,294 @@
+"""The O(n log n) monitors for stacks, priority queues and queues with unique values.
+
+Lee & Mathur, "Efficient decrease-and-conquer linearizability monitoring" (arXiv 2410.04581). A value is certainly
+present from the first return of one of its operations until the last call of one: its *critical interval*. A moment is
+*free* if it is in no critical interval of another value.
+
+* An empty response needs a free moment.
+* A value can be at the bottom of a stack if each of its operations has a free moment.
+* The value of the lowest priority needs a free moment for its pop and for each peek.
+* A value can be first in a queue if no other value must arrive before it, or be seen at the front before it leaves.
+
+Removing such a value does not change the verdict, and the history is linearizable exactly if all can be removed. To get
+a linearization too, each value takes the free moments nearest to its critical interval. So its lifetime never spans a
+moment that an earlier removed value has taken.
+"""
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from heapq import heappop, heappush
+from itertools import accumulate, groupby
+from operator import itemgetter
+from typing import Any, TypeAlias
+
+from msgspec import Struct
+
+from splitbrain.histories.operation import Operation, Value
+
+from .coverage import Coverage
+
+
+class Element(Struct, gc=False):
+    """The operations on one value."""
+
+    push: Operation
+    peeks: Sequence[Operation] = ()
+    pop: Operation | None = None
+
+    @property
+    def operations(self) -> tuple[Operation, ...]:
+        return (self.push, *self.peeks) if self.pop is None else (self.push, *self.peeks, self.pop)
+
+
+class Part(Struct, frozen=True):
+    """Some values of a history, and some of the operations that found the container empty."""
+
+    elements: Sequence[Element]
+    empties: Sequence[Operation] = ()
+
+    @property
+    def operations(self) -> tuple[Operation, ...]:
+        return (*(each for element in self.elements for each in element.operations), *self.empties)
+
+
+Monitor: TypeAlias = Callable[[Part], list[Operation] | Part]
+"""Returns a linearization, or a smaller part that has none. No operation may precede its push or follow its pop."""
+
+
+def stack(part: Part) -> list[Operation] | Part:
+    """The monitor for stacks."""
+    timeline = _Timeline(part)
+    if violation := timeline.place_empties():
+        return violation
+    lives, coverage = timeline.lives, timeline.coverage
+    # During a value's own critical interval, a moment is free for its peeks if only one interval covers it.
+    own = Coverage(timeline.end + 1, (each.critical for each in lives), 1) if any(it.peeks for it in lives) else None
+    unmet = {number: life.windows if life.pushed_by < life.stays_until else [] for number, life in enumerate(lives)}
+
+    def can_be_bottom(number: int) -> bool:
+        windows, critical = unmet[number], lives[number].critical
+        while windows:
+            first, last = windows[-1]
+            if coverage.free.find(1, first, last + 1) < 0:
+                inside = range(max(first, critical.start), min(last + 1, critical.stop))
+                if own is None or own.free.find(1, inside.start, inside.stop) < 0:
+                    coverage.wait(range(first, last + 1), number)
+                    if own is not None:
+                        own.wait(inside, number)
+                    return False
+            windows.pop()
+        return True
+
+    candidates = [*reversed(unmet)]
+    while candidates:
+        number = candidates.pop()
+        if number not in unmet or not can_be_bottom(number):
+            continue
+        del unmet[number]
+        life = lives[number]
+        if life.stays_until <= life.pushed_by:  # All of its operations overlap, so they can be adjacent anywhere.
+            timeline.place(life, life.stays_until, [life.stays_until] * len(life.peeks), life.stays_until)
+            continue
+        candidates += coverage.remove(life.critical)
+        candidates += own.remove(life.critical) if own else ()
+        timeline.place(life, coverage.free.rfind(1, 0, life.pushed_by + 1), *timeline.free_moments(life))
+    return _deadlock({lives[number]: windows[-1] for number, windows in unmet.items()}) if unmet else timeline.order()
+
+
+def priority_queue(priority: Callable[[Value], Any], part: Part, *, least_first: bool) -> list[Operation] | Part:
+    """The monitor for priority queues. Values of equal priority do not block each other."""
+    timeline = _Timeline(part)
+    if violation := timeline.place_empties():
+        return violation
+
+    def priority_of(life: _Life) -> Any:
+        return priority(life.element.push.input)
+
+    lives, removed = sorted(timeline.lives, key=priority_of, reverse=least_first), 0
+    for _, group in groupby(lives, priority_of):
+        equals = [*group]
+        removed += len(equals)
+        for life in equals:
+            timeline.coverage.remove(life.critical)
+        for life in equals:
+            for first, last in life.windows[1:]:
+                if timeline.coverage.free.find(1, first, last + 1) < 0:
+                    return _part([life, *_Blockers(lives[removed:]).of((first, last))])
+            peeks, pop = timeline.free_moments(life)
+            timeline.place(life, min(life.pushed_by, pop, *peeks), peeks, pop)
+    return timeline.order()
+
+
+def queue(part: Part) -> list[Operation] | Part:
+    """The monitor for queues."""
+    timeline = _Timeline(part)
+    if violation := timeline.place_empties():
+        return violation
+    left = set(timeline.lives)
+    seen_by = {life: min(last for _, last in life.windows[1:]) for life in timeline.lives}
+    by_call = sorted(timeline.lives, key=lambda life: -life.pushed_from)
+    by_arrival = sorted(timeline.lives, key=lambda life: -life.pushed_by)
+    by_sight = sorted(timeline.lives, key=lambda life: -seen_by[life])
+    arrived: list[tuple[int, int, _Life]] = []
+    order = []
+
+    def most_urgent(lives: list[_Life]) -> list[_Life]:
+        """The last two of the values that are left, or the only one."""
+        found: list[_Life] = []
+        while lives and len(found) < 2:
+            found += left & {lives.pop()}
+        lives += reversed(found)
+        return found
+
+    while left:
+        (arriving, *_), (front, *second) = most_urgent(by_arrival), most_urgent(by_sight)
+        while by_call and by_call[-1].pushed_from <= arriving.pushed_by:
+            life = by_call.pop()
+            heappush(arrived, (life.stays_until, len(by_call), life))
+        while (leaving := arrived[0][-1]) not in left:
+            heappop(arrived)
+        if leaving.stays_until <= seen_by[front]:
+            order.append(leaving)
+        elif front.pushed_from <= arriving.pushed_by and all(front.stays_until <= seen_by[it] for it in second):
+            order.append(front)
+        else:
+            return _part(dict.fromkeys((arriving, front, *second)))
+        left.remove(order[-1])
+    timeline.place_in_line(order)
+    return timeline.order()
+
+
+_Window: TypeAlias = tuple[int, int]
+"""The first and the last moment at which an operation can take effect."""
+
+
+class _Life(Struct, eq=False, gc=False):
+    """The moments of one value. If nobody pops it, it stays until the end."""
+
+    element: Element
+    pushed_from: int
+    pushed_by: int
+    stays_until: int
+    popped_by: int
+    peeks: Sequence[_Window]
+
+    @property
+    def critical(self) -> range:
+        return range(self.pushed_by + 1, self.stays_until)
+
+    @property
+    def windows(self) -> list[_Window]:
+        return [(self.pushed_from, self.pushed_by), *self.peeks, (self.stays_until, self.popped_by)]
+
+
+class _Timeline:
+    """Numbers the moments of a history, and collects the moment at which each operation takes effect.
+
+    A new moment begins at each call that follows a return. So two operations share a moment exactly if they overlap.
+    """
+
+    def __init__(self, part: Part) -> None:
+        operations = part.operations
+        calls = sorted(each.call for each in operations)
+        self._limits: list[int] = []  # for each moment, the first return in it
+        called = 0
+        for position in sorted(each.return_ for each in operations if each.return_ is not None):
+            if called < len(calls) and calls[called] <= position:
+                self._limits.append(position)
+                called = bisect_left(calls, position + 1, called)
+        self.end = len(self._limits)
+        self.lives = [*map(self._life, part.elements)]
+        self.coverage = Coverage(self.end + 1, (each.critical for each in self.lives))
+        self._empties = part.empties
+        self._placed: list[tuple[int, int, Operation]] = []
+
+    def window(self, operation: Operation) -> _Window:
+        first = bisect_left(self._limits, operation.call)
+        if operation.return_ is None:
+            return first, self.end
+        return first, bisect_left(self._limits, operation.return_ + 1, first) - 1
+
+    def place_empties(self) -> Part | None:
+        """Place the empty responses, or return the first that has no free moment, with the values that block it."""
+        for empty in self._empties:
+            first, last = self.window(empty)
+            moment = self.coverage.free.find(1, first, last + 1)
+            if moment < 0:
+                return _part(_Blockers(self.lives).of((first, last)), empty)
+            self._placed.append((moment, 0, empty))
+        return None
+
+    def free_moments(self, life: _Life) -> tuple[list[int], int]:
+        """The latest free moment for each peek, and the earliest one for the pop."""
+        pop = self.coverage.free.find(1, life.stays_until)
+        return [self.coverage.free.rfind(1, 0, min(last, pop) + 1) for _, last in life.peeks], pop
+
+    def place(self, life: _Life, push: int, peeks: Sequence[int], pop: int) -> None:
+        """Place a value above all earlier ones. Within a moment, values leave from the top, and then others arrive."""
+        height = len(self._placed) + 1
+        for operation, moment in zip(life.element.operations, (push, *peeks, pop), strict=False):
+            turn = -height if moment == pop else height if moment == push else 0
+            self._placed.append((moment, turn, operation))
+
+    def place_in_line(self, lives: Sequence[_Life]) -> None:
+        """Place a queue's values as early as possible, each in the first possible period between empty responses."""
+        empty = sorted({moment for moment, _, _ in self._placed})
+        periods = {life: bisect_left(empty, life.stays_until) for life in lives}
+        push = pop = 0
+        for life in sorted(lives, key=periods.__getitem__):
+            start = empty[periods[life] - 1] if periods[life] else -1
+            push = max(push, life.pushed_from, start)
+            peeks = [max(push, pop, first) for first, _ in life.peeks]
+            pop = max(push, pop, life.stays_until)
+            for operation, moment in zip(life.element.operations, (push, *peeks, pop), strict=False):
+                self._placed.append((moment, 1 if moment == start else -1, operation))
+
+    def order(self) -> list[Operation]:
+        """The linearization. Only pops that timed out can be at the end, where they are not needed."""
+        self._placed.sort(key=itemgetter(1))
+        self._placed.sort(key=itemgetter(0))
+        return [operation for moment, _, operation in self._placed if moment < self.end]
+
+    def _life(self, element: Element) -> _Life:
+        pushed_from, pushed_by = self.window(element.push)
+        stays_until, popped_by = (self.end, self.end) if element.pop is None else self.window(element.pop)
+        peeks = []
+        for first, last in map(self.window, element.peeks):
+            peeks.append((max(first, pushed_from), min(last, popped_by)))
+            pushed_by, stays_until = min(pushed_by, last), max(stays_until, first)
+        return _Life(element, pushed_from, min(pushed_by, popped_by), max(stays_until, pushed_from), popped_by, peeks)
+
+
+class _Blockers:
+    """Finds the fewest values whose critical intervals cover a window."""
+
+    def __init__(self, lives: Iterable[_Life]) -> None:
+        def longest_two(best: list[_Life], life: _Life) -> list[_Life]:
+            return sorted((*best, life), key=lambda each: -each.stays_until)[:2]
+
+        self._lives = sorted(lives, key=lambda each: each.pushed_by)
+        self._longest = [*accumulate(self._lives, longest_two, initial=list[_Life]())]
+
+    def of(self, window: _Window, owner: _Life | None = None) -> Iterator[_Life]:
+        moment, last = window
+        while moment <= last:
+            pushed = bisect_left(self._lives, moment, key=lambda each: each.pushed_by)
+            blocker = next(each for each in self._longest[pushed] if each is not owner)
+            assert blocker.stays_until > moment, "the window has no free moment"
+            yield blocker
+            moment = blocker.stays_until
+
+
+def _deadlock(blocked: dict[_Life, _Window]) -> Part:
+    """A few values that keep each other from the bottom: the first, its blockers, their blockers, and so on."""
+    blockers, found = _Blockers(blocked), dict[_Life, None]()
+    work = [next(iter(blocked))]
+    while work:
+        if (life := work.pop()) not in found:
+            found[life] = None
+            work += blockers.of(blocked[life], life)
+    return _part(found)
+
+
+def _part(lives: Iterable[_Life], *empties: Operation) -> Part:
+    return Part([life.element for life in lives], empties)

@@ -1,0 +1,42 @@
+"""Advice for an object that the checker could not decide, from the properties of its operations."""
+
+from collections.abc import Iterator, Sequence
+from itertools import accumulate
+
+from splitbrain.histories.operation import Operation
+
+from ..models.model import ANY, Model
+from ..models.step_kinds import kind_of
+from ..models.values import canonical
+from .prepare import relevant
+
+_FAST_IF_UNIQUE = ("string", "set", "queue", "bag", "stack", "priority-queue")
+
+
+def advice_for(model: Model, operations: Sequence[Operation], resource: str) -> str:
+    """The remedies that apply, after the check has run out of this resource."""
+    return ", or ".join((f"give the check more {resource}", *_remedies(model, relevant(model, operations))))
+
+
+def _remedies(model: Model, operations: Sequence[Operation]) -> Iterator[str]:
+    if kind_of(model) == "counter":
+        yield "check only the bounds of each read with --model counter-bounds"
+    if _repeats_values(model, operations):
+        yield "test with values that are written once"
+    if model.is_own and model.is_read is Model.is_read:
+        yield "mark the model's read-only operations with `is_read`"
+    if timeouts := sum(each.return_ is None for each in operations):
+        yield f"test with fewer timeouts (now {timeouts:,})"
+    events = sorted(event for it in operations if it.return_ is not None for event in ((it.call, 1), (it.return_, -1)))
+    if (concurrent := max(accumulate(change for _, change in events), default=0)) > 2:
+        yield f"test with fewer clients on one key (now {concurrent:,} at once)"
+
+
+def _repeats_values(model: Model, operations: Sequence[Operation]) -> bool:
+    """Whether a value is written twice, and the model has a fast engine for unique values."""
+    written = []
+    if model.access is not None:
+        written = [value for each in operations if (value := model.access(each).writes) is not ANY]
+    elif kind_of(model) in _FAST_IF_UNIQUE:
+        written = [canonical(each.input) for each in operations if each.input is not None]
+    return len(set(written)) < len(written)

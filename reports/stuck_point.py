@@ -1,0 +1,45 @@
+"""The text of a counterexample that comes from the point where the search got stuck."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from splitbrain.checkers.linearizability.longest_order.state_text import value_text
+from splitbrain.checkers.verdict import Evidence, StuckPoint
+from splitbrain.histories.operation import Operation
+
+from .words import counted, either, keyed_request
+
+WIDTH: Final = 48
+"""Longer states and responses are shortened."""
+
+
+def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when: str) -> str:
+    """`process 3's balance returned 57 at 1.2 s; expected 112 or 120`. Only `evidence.answers` is a complete list."""
+    output = elided(value_text(wrong.output))
+    result = f"process {wrong.process}'s {keyed_request(wrong, WIDTH)} returned {output}{when}"
+    if evidence.answers:
+        return f"{result}; it had to be {either([*map(elided, evidence.answers)])}"
+    examples = [*dict.fromkeys(elided(each.expected) for each in stuck.states if each.expected)]
+    if examples:
+        return f"{result}; expected a result such as {either(examples[:2])}"
+    return f"{result}, which no linearization allows"
+
+
+def state_lines(stuck: StuckPoint, wrong: Operation) -> Iterator[str]:
+    """Where the search stopped, and a line for each state."""
+    progress = (
+        f"The search linearized {counted(stuck.linearized, 'operation')} and got stuck at operation {wrong.index}."
+    )
+    yield f"{progress} Possible states there include:" if stuck.states else progress
+    for each in stuck.states:
+        origin = "" if each.produced_by is None else f" (after operation {each.produced_by})"
+        if each.excludes is not None:
+            outcome = f"the result fits, but then operation {each.excludes} cannot be linearized"
+        else:
+            outcome = f"expected {elided(each.expected)}" if each.expected else "the model rejects the operation"
+        yield f"  state {elided(each.state)}{origin}: {outcome}"
+
+
+def elided(text: str, limit: int = WIDTH) -> str:
+    """The text without its middle, because strings and queues grow at their end."""
+    return text if len(text) <= limit else f"{text[: limit // 3]}…{text[-(2 * limit // 3) :]}"
