@@ -1,10 +1,16 @@
 """Guards the work that follows a failure, such as its story and its shrinking. That work can only add to a verdict."""
 
+import os
+import sys
 from collections.abc import Callable
+from pathlib import Path
 from types import TracebackType
-from typing import Self
+from typing import Final, Self
 
 from splitbrain.errors import SplitbrainError
+
+TRACEBACK: Final = "SPLITBRAIN_TRACEBACK"
+"""The environment variable that prints the traceback of an error."""
 
 
 class Aftermath:
@@ -30,6 +36,8 @@ class Aftermath:
         self.interrupted = isinstance(error, KeyboardInterrupt)
         ending = "was interrupted" if self.interrupted else f"did not finish: {_reason(error)}"
         self.notes += (f"the verdict holds, but {self._work} {ending}",)
+        if not self.interrupted and os.environ.get(TRACEBACK):
+            _print_traceback(error)
         return True
 
 
@@ -39,4 +47,14 @@ def _reason(error: BaseException) -> str:
     from traceback import extract_tb  # It is slow to load.
 
     frame = extract_tb(error.__traceback__)[-1]
-    return f"internal error: {type(error).__name__}: {error} (in {frame.name}, line {frame.lineno})"
+    location = f"{Path(frame.filename).name}:{frame.lineno} in {frame.name}"
+    return f"internal error: {type(error).__name__}: {error} ({location}; set {TRACEBACK}=1 for the traceback)"
+
+
+def _print_traceback(error: BaseException) -> None:
+    from traceback import format_exception
+
+    from splitbrain.reports.words import printable
+
+    for line in "".join(format_exception(error)).splitlines():
+        sys.stderr.write(f"{printable(line)}\n")

@@ -1,4 +1,4 @@
-"""Collects the repeats of a failed run that fail in another way. They are kept beside it, and never replace it."""
+"""Describes the reruns of a failed run that fail in another way. They are stored beside it, and never replace it."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -7,50 +7,16 @@ from typing import Final
 
 import msgspec
 
-from splitbrain.reports.failure import Failure, failure_of, failures_of, first_sign
-from splitbrain.reports.origin import Origin
+from splitbrain.reports.failure import failure_of
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import clipped
 
-from .definition.test import run_id
 from .directories.directory import read_record
 from .directories.names import OTHERS, RESULTS
 from .driving.replay_command import replay_command
-from .run import RunResult, store
+from .run import RunResult
 
 CUT: Final = "this trial has only some of the requests, and a correct system could fail for lack of the others"
-
-
-class SecondFailures:
-    """Is shown each repeat of a run, and remembers the first one with each failure."""
-
-    def __init__(self) -> None:
-        self._runs: dict[Origin, tuple[Failure, RunResult]] = {}
-
-    def see(self, repeat: RunResult) -> None:
-        failure = first_sign(repeat)
-        if failure is None:
-            return
-        known = self._runs.get(failure.origin)
-        if may_lack_requests(repeat):
-            record = msgspec.structs.replace(repeat.record, warnings=(CUT, *repeat.record.warnings))
-            self._runs.setdefault(failure.origin, (failure, replace(repeat, record=record)))
-        elif known is None or may_lack_requests(known[1]):
-            self._runs[failure.origin] = failure, repeat
-
-    def beside(self, first: RunResult) -> list[RunResult]:
-        """The repeats with a failure that the first run lacks. They are kept in its directory, if it has one."""
-        shown, others = list(failures_of(first)), []
-        if not shown:
-            return []
-        for failure, repeat in self._runs.values():
-            is_cut = bool(repeat.test.requests)  # It may lack the reads that tell a stale read from a lost write.
-            if not any(failure.is_related(each) if is_cut else failure.is_same(each) for each in shown):
-                shown.append(failure)
-                others.append(repeat)
-        if first.directory is None:
-            return others
-        return [store(each, first.directory / OTHERS / run_id(each.test)) for each in others]
 
 
 def may_lack_requests(result: RunResult) -> bool:
@@ -60,6 +26,11 @@ def may_lack_requests(result: RunResult) -> bool:
     """
     failure = failure_of(result)
     return failure is not None and bool(result.test.requests) and failure.kind in ("liveness", "check")
+
+
+def with_workload_doubt(result: RunResult) -> RunResult:
+    record = msgspec.structs.replace(result.record, warnings=(CUT, *result.record.warnings))
+    return replace(result, record=record)
 
 
 def second_failure_lines(sentence: str, command: str, warnings: Sequence[str] = ()) -> list[Line]:

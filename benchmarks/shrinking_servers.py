@@ -20,6 +20,7 @@ from splitbrain import Budget, Test, run
 from splitbrain.bench.allowance import Allowance, living_time
 from splitbrain.bench.directories.directory import read_plan, read_recorded
 from splitbrain.bench.driving.driver import Progress
+from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.run import Recording, RunResult
 from splitbrain.bench.shrinking import workers
 from splitbrain.bench.shrinking.search import shrink
@@ -70,7 +71,7 @@ def row(directory: Path, seconds: float) -> str:
     meter = Meter()
 
     with patch.object(workers, "run", meter.trial):
-        shrunk = shrink(recorded, allowance=Allowance(seconds), tell=meter.tell)
+        shrunk = shrink(recorded, Investigation(Allowance(seconds)), tell=meter.tell)
     spent, small = meter.spent(), recorded if shrunk.result is None else shrunk.result
     repeats = [run(small.test, recording=Recording(small.plan, "")) for _ in range(REPEATS)]
     equal = sum((each.record.event_log, cause(each)) == (small.record.event_log, cause(recorded)) for each in repeats)

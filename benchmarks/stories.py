@@ -13,6 +13,7 @@ from pathlib import Path
 from splitbrain import run
 from splitbrain.bench.allowance import Allowance
 from splitbrain.bench.definition.catalogue import system
+from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.smallest import keep_smallest
 from splitbrain.reports.story.story import Story
 from splitbrain.reports.violation import violation_of
@@ -59,7 +60,7 @@ def story(name: str, directory: Path) -> Iterator[str]:
     """The story of one bug, in lines of Markdown."""
     tested, bug = system(name.partition("/")[0]), name.partition("/")[2]
     test = first(seeds_and_workloads(tested.name, bug, 1000), lambda result: result.found_by).test
-    result, _ = keep_smallest(run(test, directory, trials=False), directory, Allowance(60), lambda _: None)
+    result, _ = keep_smallest(run(test, directory, trials=False), directory, Investigation(Allowance(60)))
     assert result is not None, name
     violation = violation_of(result)
     assert violation is not None, name

@@ -33,6 +33,7 @@ ORDERS = {
             "playing",
             "run",
             "second_failures",
+            "investigation",
         ),
         *("shrinking", "aiming", "exploring", "campaign", "labs", "suites", "serving", "cli"),
     ),

@@ -29,9 +29,9 @@ class AimedRun(SearchRun):
             if not (result.found_by and risk.came_before_failure(result)):
                 continue
             self._hold(result, UNWEIGHED)
-            weighed = weigh(result, risk, self._control)
+            weighed = weigh(result, risk, self._investigation.control)
             if weighed.outcome == "failure":
-                self._others.see(weighed.careful)
+                self._investigation.record(weighed.careful)
             elif weighed.outcome == "excused":
                 self._excuse(risk, result.record.sentence, self._shown(weighed.shown_by))
             elif weighed.outcome == "unknown":
@@ -47,7 +47,7 @@ class AimedRun(SearchRun):
             return
         if failure.key not in unplaced:
             with self._blaming():
-                self._hold(blame(self.result, self._repeat, self._hold))
+                self._hold(blame(self._investigation, self._hold))
         aim = aim_of(self.result.test)
         self.sites = replace(
             self.sites,

@@ -12,25 +12,35 @@ from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.plan import Move
-from splitbrain.reports.failure import fails_alike, failure_of
+from splitbrain.reports.failure import failure_of
 
 from ..driving.replay_command import command
 from ..driving.result import with_place
+from ..investigation import Investigation
 from ..run import RunResult
-from .risks import SKIPPED_TIME, Run, aim_of, faults_before_failure, with_aim
+from .risks import SKIPPED_TIME, aim_of, faults_before_failure, with_aim
+
+Failing = Callable[..., RunResult | None]
+"""Reruns the test with changes to its aim, and returns the run if it reproduces the failure."""
 
 
-def blame(result: RunResult, run: Run, tell: Callable[[RunResult], None]) -> RunResult:
-    """The simplest aimed run that fails as this one did. Its aim names the place, if the failure has one.
+def blame(investigation: Investigation, tell: Callable[[RunResult], None]) -> RunResult:
+    """The simplest aimed run that fails as the subject did. Its aim names the place, if the failure has one.
 
     `tell` gets each shorter run on the way, so that an early end loses none.
     """
-    repeats = _Repeats(result, run)
+    result = investigation.subject
+    # A repeat that skipped more time than the run could fail at a deadline, and so hide the bug.
+    test = result.test if SKIPPED_TIME.came_before_failure(result) else SKIPPED_TIME.without(result.test)
+
+    def failing(**changes: object) -> RunResult | None:
+        return investigation.reproduces(with_aim(test, **changes))
+
     # The control has a power failure at no particular point, if the run has any at points.
-    blackout: tuple[Move, ...] = ("blackout",) if repeats.aim.at_syncs == "power" else ()
-    all_moves = tuple(dict.fromkeys((*repeats.aim.moves, *blackout)))
-    control = repeats.failing(most=0, tried=(), spared=(), moves=all_moves)
-    return _with_place(result, repeats, tell) if control is None else control
+    blackout: tuple[Move, ...] = ("blackout",) if aim_of(test).at_syncs == "power" else ()
+    all_moves = tuple(dict.fromkeys((*aim_of(test).moves, *blackout)))
+    control = failing(most=0, tried=(), spared=(), moves=all_moves)
+    return _with_place(result, failing, tell) if control is None else control
 
 
 def family_of_last_move(result: RunResult) -> str:
@@ -47,47 +57,30 @@ def family_of_last_move(result: RunResult) -> str:
     return next(active, begun[-1]).family
 
 
-class _Repeats:
-    """Repeats a run with changes to its aim."""
-
-    def __init__(self, result: RunResult, run: Run) -> None:
-        # A repeat that skipped more time than the run could fail at a deadline, and so hide the bug.
-        has_skipped = SKIPPED_TIME.came_before_failure(result)
-        self._test = result.test if has_skipped else SKIPPED_TIME.without(result.test)
-        self.aim = aim_of(self._test)
-        self._first = result
-        self._run = run
-
-    def failing(self, **changes: object) -> RunResult | None:
-        """The repeat, if it fails in the same way."""
-        result = self._run(with_aim(self._test, **changes))
-        return result if fails_alike(self._first, result) else None
-
-
-def _with_place(result: RunResult, repeats: _Repeats, tell: Callable[[RunResult], None]) -> RunResult:
+def _with_place(result: RunResult, failing: Failing, tell: Callable[[RunResult], None]) -> RunResult:
     faults = _aimed_faults(result)
     if not faults:  # The moves have failed, but only in a later round.
         return result
     guess = max(1, sum(each.place is not None for each in faults_before_failure(result)))
-    if (alone := _alone(faults[:guess], repeats)) is not None:
+    if (alone := _alone(faults[:guess], failing)) is not None:
         return alone
     passes, fails = 0, len(faults)
     likeliest = iter((guess - 1, guess, guess - 2))
     while fails - passes > 1:
         count = next((each for each in likeliest if passes < each < fails), (passes + fails) // 2)
-        if (shorter := repeats.failing(most=count)) is not None:
+        if (shorter := failing(most=count)) is not None:
             fails, result = count, shorter
             tell(result)
         else:
             passes = count
-    alone = None if fails == guess else _alone(faults[:fails], repeats)
+    alone = None if fails == guess else _alone(faults[:fails], failing)
     return _blaming(result, _suspects(faults[:fails])[-1]) if alone is None else alone
 
 
-def _alone(faults: Sequence[Effect], repeats: _Repeats) -> RunResult | None:
+def _alone(faults: Sequence[Effect], failing: Failing) -> RunResult | None:
     """The run that stops a server only at the site of the last of these faults, if it fails."""
     for sites in _suspects(faults):
-        result = repeats.failing(only=sites, most=len(sites), tried=(), spared=())
+        result = failing(only=sites, most=len(sites), tried=(), spared=())
         if result is not None:
             hit = tuple(each.place.site for each in _aimed_faults(result) if each.place)
             return _blaming(result, hit)

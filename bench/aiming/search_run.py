@@ -11,16 +11,15 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.reports.effort import Effort
-from splitbrain.reports.failure import DOUBTED, fails_alike, failure_of
+from splitbrain.reports.failure import DOUBTED
 from splitbrain.reports.sites import RunSites
 
-from ..allowance import Allowance, OutOfTime
+from ..allowance import OutOfTime
 from ..definition.test import Test, run_id
 from ..directories.directory import place
+from ..investigation import Investigation, NotSaved
 from ..run import RunResult, store
-from ..second_failures import SecondFailures
 from ..shrinking.scenes import scenes_played
-from ..shrinking.trials import expected_cost
 from .risks import Run
 from .run_sites import sites_of
 from .scheduler import work_of
@@ -36,25 +35,27 @@ QUOTED: Final = 200
 class SearchRun(ABC):
     """`result` and `sites` are always the best that is known, so an interrupt or an error in a step loses nothing.
 
+    `run` makes the first run, and the `investigation` all reruns of a failure.
     A failure is stored in `folder`, if there is one, and `tell` gets it before any repeat.
     """
 
-    result: RunResult
     effort = Effort("aimed")
     """The caller sets the effort that the search has planned."""
-    allowance: Allowance | None = None
-    """The limit of the blame, once that has begun. The repeats that decide a grade have none."""
 
     def __init__(
-        self, run: Run, others: SecondFailures, tell: Callable[[RunResult], None], folder: Path | None = None
+        self, run: Run, investigation: Investigation, tell: Callable[[RunResult], None], folder: Path | None = None
     ) -> None:
         self.sites = RunSites()
         self._run = run
-        self._others = others
+        self._investigation = investigation
         self._tell = tell
         self._folder = folder
         self._stored: Path | None = None
         self._notes: list[str] = []
+
+    @property
+    def result(self) -> RunResult:
+        return self._investigation.subject
 
     @abstractmethod
     def judge(self, test: Test) -> None:
@@ -68,18 +69,16 @@ class SearchRun(ABC):
         """Repeat a run that did not pass in a directory, for its logs and its story. It replaces the stored run."""
         if self._folder is None or self._stored is None or self.result.grade == "interrupted":
             return
-        _require_complete(self.result)
-        repeat = run_in(self.result, self._folder / run_id(self.result.test))
-        self._others.see(repeat)
-        is_alike = fails_alike(self.result, repeat) if self.result.found_by else repeat.grade != "valid"
-        if is_alike and not repeat.unwritten:
-            self._take(repeat)
-            return
-        if repeat.directory is not None:
-            rmtree(repeat.directory, ignore_errors=True)
-        _require_complete(repeat)
-        reason = "; ".join(repeat.unwritten) or f"a repeat differed, and was {repeat.grade}"
-        self._hold(self.result, f"the run has no logs and no story: {reason}")
+        if self.result.was_stopped:
+            raise KeyboardInterrupt
+        where = self._folder / run_id(self.result.test)
+        saved = self._investigation.save(self.result, lambda: run_in(self.result, where))
+        if not isinstance(saved, NotSaved):
+            self._take(saved)
+        elif saved.interrupted:
+            raise KeyboardInterrupt
+        else:
+            self._hold(self.result, f"the run has no logs and no story: {saved.reason}")
 
     def _counted(self, first: RunResult) -> RunResult:
         """The search learns from the first run, whichever repeat becomes the result."""
@@ -90,28 +89,12 @@ class SearchRun(ABC):
     @contextmanager
     def _blaming(self) -> Iterator[None]:
         """A block of repeats that ends when its time is over. The result is then the run that was held last."""
-        self.allowance = Allowance(BLAME_SECONDS)
         try:
-            yield
+            with self._investigation.localizing(BLAME_SECONDS):
+                yield
         except OutOfTime:
             limit = f"the search for its place has only {BLAME_SECONDS:g} s of CPU time"
             self._hold(self.result, f"{limit}, which was not enough: `splitbrain shrink` goes on")
-
-    def _repeat(self, test: Test) -> RunResult:
-        if self.allowance is not None:
-            self.allowance.require(expected_cost(test, self.result))
-            failure = failure_of(self.result)
-            if failure is not None and failure.kind in ("crash", "liveness") and test.goal == "all":
-                test = replace(test, stop_on_violation=True)  # Else clients would wait for minutes for a recovery.
-        repeat = self._control(test)
-        self._others.see(repeat)
-        return repeat
-
-    def _control(self, test: Test) -> RunResult:
-        _require_complete(self.result)
-        control = self._run(test)
-        _require_complete(control)
-        return control
 
     def _hold(self, result: RunResult, *warnings: str) -> None:
         """Make this the result. It is stored unless it has passed, or `_shown` has stored it."""
@@ -125,7 +108,8 @@ class SearchRun(ABC):
     def _take(self, result: RunResult) -> None:
         if self._stored is not None and result.unwritten:
             return  # The disk is full, so the stored run stays the result.
-        replaced, self._stored, self.result = self._stored, result.directory, result
+        replaced, self._stored = self._stored, result.directory
+        self._investigation.subject = result
         self._tell(result)
         if replaced is not None:
             rmtree(replaced, ignore_errors=True)
@@ -138,8 +122,3 @@ class SearchRun(ABC):
         if self._folder is not None:
             result = store(result, place(self._folder.parent, PROOFS, result.test))
         return result.record.command
-
-
-def _require_complete(result: RunResult) -> None:
-    if result.was_stopped:
-        raise KeyboardInterrupt

@@ -26,8 +26,8 @@ from splitbrain.reports.stalls import kills_during
 from ..definition.test import Test
 from ..driving.replay_command import command
 from ..driving.result import with_place
+from ..investigation import Investigation
 from ..run import RunResult
-from .risks import Run
 from .stalls import with_stalls
 
 NOT_OVERTAKEN: Final = (
@@ -36,11 +36,12 @@ NOT_OVERTAKEN: Final = (
 )
 
 
-def blame_stalls(result: RunResult, run: Run, tell: Callable[[RunResult], None]) -> None:
-    """Give `tell` each simpler run that fails as this one did. The last has the place, if the failure has one."""
+def blame_stalls(investigation: Investigation, tell: Callable[[RunResult], None]) -> None:
+    """Give `tell` each simpler run that fails as the subject did. The last has the place, if the failure has one."""
+    result = investigation.subject
     if not _stalls(result):
         return
-    blame = _Blame(result, run, tell)
+    blame = _Blame(result, investigation, tell)
     is_placed = blame.fails_at_one(_suspects(result), tuning.FIRST_SUSPECTS)  # This makes the control cheaper.
     if blame.fails(_without_stalls(blame.result)):
         return
@@ -55,21 +56,21 @@ def blame_stalls(result: RunResult, run: Run, tell: Callable[[RunResult], None])
             tell(_blaming(blame.result))
             return
         tell(_blaming(blame.result, NOT_OVERTAKEN))
-    racing = _behind_lock(result, _sites(_stalls(blame.result)) if is_placed else [], run)
+    racing = _behind_lock(result, _sites(_stalls(blame.result)) if is_placed else [], investigation)
     if racing is not None:
         tell(_blaming(racing))
 
 
 class _Blame:
-    def __init__(self, result: RunResult, run: Run, tell: Callable[[RunResult], None]) -> None:
+    def __init__(self, result: RunResult, investigation: Investigation, tell: Callable[[RunResult], None]) -> None:
         self.result = result
-        self._first, self._run, self._tell = result, run, tell
+        self._investigation, self._tell = investigation, tell
         self._cleared: set[str] = set()
 
     def fails(self, test: Test) -> bool:
         """A failed run becomes the result."""
-        repeat = self._run(test)
-        if not _is_same_race(self._first, repeat):
+        repeat = self._investigation.reproduces(test, in_race=True)
+        if repeat is None:
             return False
         self.result = repeat
         self._tell(repeat)
@@ -119,17 +120,18 @@ class _Blame:
         return self.fails(with_stalls(self.result.test, **rules))
 
 
-def _behind_lock(first: RunResult, holders: Sequence[str], run: Run) -> RunResult | None:
+def _behind_lock(first: RunResult, holders: Sequence[str], investigation: Investigation) -> RunResult | None:
     """A run that fails with stalls at one point in the window of the race."""
     assert first.plan.stalls is not None
     spared = {*first.plan.stalls.spared, *holders}
     tried = first
     for more in range(1, tuning.BEHIND_LOCKS + 1):
         left_out = tuple(sorted(spared | _blocking_sites(tried)))
-        tried = run(with_stalls(replace(first.test, seed=first.test.seed + more), spared=left_out, only=()))
-        if not _is_same_race(first, tried):
+        reseeded = replace(first.test, seed=first.test.seed + more)
+        tried = investigation.rerun(with_stalls(reseeded, spared=left_out, only=()))
+        if not investigation.is_reproduction(tried, in_race=True):
             continue
-        blame = _Blame(tried, run, tell=lambda _: None)
+        blame = _Blame(tried, investigation, tell=lambda _: None)
         overtaken = [each for each in _suspects(tried) if _is_overtaken(each, _failed_operations(tried))]
         if blame.fails_at_one(overtaken, tuning.FIRST_SUSPECTS):
             blame.drop_needless_kills()
@@ -138,14 +140,6 @@ def _behind_lock(first: RunResult, holders: Sequence[str], run: Run) -> RunResul
                 return blame.result
             spared.update(_sites(_stalls(blame.result)))
     return None
-
-
-def _is_same_race(result: RunResult, repeat: RunResult) -> bool:
-    """One race gives various anomalies, so any of the same checker counts."""
-    first, failure = failure_of(result), failure_of(repeat)
-    if first is None or failure is None:
-        return False
-    return first.is_related(failure, in_race=True)
 
 
 def _is_in_window(result: RunResult) -> bool:

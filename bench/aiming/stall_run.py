@@ -29,9 +29,9 @@ class StallRun(SearchRun):
         if failure is None or not self.result.plan.stalls:
             return
         if failure.key not in unplaced:
-            self._others.see(self.result)  # The blame may end with another anomaly.
+            self._investigation.record(self.result)  # The blame may end with another anomaly.
             with self._blaming():
-                blame_stalls(self.result, self._repeat, self._hold)
+                blame_stalls(self._investigation, self._hold)
         blamed = self.result.plan.blamed
         self.sites = replace(self.sites, blamed=blamed, unplaced="" if blamed else failure.key)
 

@@ -4,28 +4,27 @@ from collections.abc import Callable
 
 from splitbrain.nemesis.aiming import tuning
 from splitbrain.nemesis.plan import Plan
-from splitbrain.reports.failure import fails_alike
 
+from ..investigation import Investigation
 from ..run import RunResult
 from ..shrinking.scenes import shorter_walks
-from .risks import Run
 
 
-def blame_scenes(result: RunResult, run: Run, tell: Callable[[RunResult], None] = lambda _: None) -> RunResult:
-    """The shortest walk that fails as this one did, as far as a limited number of repeats finds it.
+def blame_scenes(investigation: Investigation, tell: Callable[[RunResult], None] = lambda _: None) -> RunResult:
+    """The shortest walk that fails as the subject did, as far as a limited number of repeats finds it.
 
     `tell` gets each shorter walk, so that an interrupt loses none.
     """
     tried: set[tuple[Plan | None, int]] = set()
-    budget = tuning.BLAMED_SCENES
+    result, budget = investigation.subject, tuning.BLAMED_SCENES
     while budget > 0:
         test = next((each for each in shorter_walks(result) if (each.plan, each.seed) not in tried), None)
         if test is None:
             break
         tried.add((test.plan, test.seed))
-        repeat = run(test)
+        repeat = investigation.rerun(test)
         budget -= len(repeat.plan.walk) + tuning.SCENES_OF_START
-        if fails_alike(result, repeat):
+        if investigation.is_reproduction(repeat):
             result = repeat
             tell(result)
     return result

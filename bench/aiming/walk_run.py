@@ -58,15 +58,16 @@ class WalkRun(SearchRun):
         self.sites = replace(self.sites, unplaced=failure.key)
         if failure.key not in unplaced:
             with self._blaming():
-                blame_scenes(self.result, self._repeat, lambda shorter: self._hold(shorter, *self._advice(shorter)))
+                blame_scenes(self._investigation, lambda shorter: self._hold(shorter, *self._advice(shorter)))
 
     def _proof_of_limit(self, test: Test) -> RunResult | None:
         """A run without faults that fails as the walk did, if one with the usual sizes passes."""
         failure, calm = failure_of(self.result), _without_faults(test)
-        proof = self._control(calm)
+        proof = self._investigation.control(calm)
         if failure is None or not any(map(failure.is_related, failures_of(proof))):
             return None
-        return proof if self._repeat(with_usual(calm, dict(self.effort.sizes))).grade == "valid" else None
+        usual = self._investigation.rerun(with_usual(calm, dict(self.effort.sizes)))
+        return proof if usual.grade == "valid" else None
 
     def _give_up(self, name: str, test: Test, sentence: str, shown: str) -> Test:
         """The test with the usual value of a size."""

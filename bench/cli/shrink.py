@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import click
@@ -10,24 +11,23 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
 from splitbrain.histories.store import load, save
 from splitbrain.reports.explain import explain
-from splitbrain.reports.failure import fails_alike
 from splitbrain.reports.judged_run import shrinkage
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import counted
 from splitbrain.support import output_file
 from splitbrain.support.units import SECOND
 
-from ..allowance import Allowance
 from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import HISTORY, link_latest, place
 from ..driving.driver import Progress
 from ..driving.preparation import resolve
 from ..exits import INVALID
+from ..investigation import Investigation, NotSaved
 from ..judging.stages import judging
 from ..keeper import results_of
 from ..run import RunResult
-from ..second_failures import SecondFailures, second_failure_lines
+from ..second_failures import second_failure_lines
 from ..shrinking.checkpoint import keep_original
 from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
@@ -84,10 +84,9 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         if emit_test is not None:
             raise UsageError(f"--emit-test: {shown_path(path)} was a run in real time, which no test can repeat")
         return _history(path, test, runs_dir, budget)
-    others = SecondFailures()
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
-        allowance = Allowance()
-        before = repeated(test, path, allowance, progress)
+        investigation = Investigation(progress=progress)
+        before = repeated(test, path, investigation.allowance, progress)
         if not before.found_by and not before.was_stopped:
             raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
         keep_failing(lambda: before.found_by)
@@ -95,10 +94,10 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
             raise KeyboardInterrupt
         tell = _teller(progress)
         tell(before)
-        shrinking = Shrinking(before, path, allowance, progress, others.see)
+        shrinking = Shrinking(before, path, investigation)
         shrunk = shrinking.search(jobs(), tell)
         if shrunk.result is not None and emit_test is not None and not shrunk.interrupted:
-            shrinking.smallest = renumbered(shrunk.result)
+            shrinking.smallest = renumbered(shrunk.result, investigation)
     where = place(runs_dir, CAMPAIGN, shrinking.smallest.test)
     if shrunk.interrupted and size_of(shrinking.smallest) == size_of(before):
         result = replace(before, directory=path)
@@ -107,16 +106,17 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     else:
         again = shrinking.recording(where, minimal=shrunk.minimal)
         label = "the repeat of the smallest run (Ctrl-C keeps that run)"
-        result = run_and_show(shrinking.smallest.test, where, label, budget=budget, recording=again, spare=2)
-        if result.interrupted or not fails_alike(shrinking.smallest, result):
-            others.see(result)
+        rerun = partial(run_and_show, shrinking.smallest.test, where, label, budget=budget, recording=again, spare=2)
+        saved = investigation.save(shrinking.smallest, rerun)
+        if isinstance(saved, NotSaved):
             show([Line("That repeat did not end as before. The smallest run that has failed:")])
-            result = _stored(shrinking, where)
+            saved = _stored(shrinking, where)
+        result = saved
     original = shrinking.checkpoint.original or before.test
     if result.directory is not None and result.directory != path:
         keep_original(original, result.directory)
     link_latest(runs_dir, result.directory)
-    for other in others.beside(replace(before, directory=result.directory)):
+    for other in investigation.other_failures(before, result.directory):
         show(second_failure_lines(other.record.sentence, other.record.command, other.record.warnings))
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
     if shrunk.interrupted:

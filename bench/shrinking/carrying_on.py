@@ -4,7 +4,7 @@ A replica with a wrong value harms nobody until it leads. So the run is repeated
 which let other servers take over. Until the first of them, each repeat is the same run.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from random import Random
 from typing import Final
 
@@ -19,9 +19,10 @@ from splitbrain.support.processor_time import processor_time
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.random_streams import stream
 
-from ..allowance import Allowance
+from ..allowance import OutOfTime
 from ..driving.preparation import families, prepare
-from ..run import Recording, RunResult, run
+from ..investigation import Investigation
+from ..run import RunResult
 
 REPEATS, SECONDS = 20, 3.0
 """The limits of the search: whichever comes first. The seconds are processor time."""
@@ -30,9 +31,7 @@ SHARE: Final = 0.3
 FAMILIES: Final[Sequence[Family]] = ("partition", "kill", "pause")
 
 
-def carry_on(
-    result: RunResult, allowance: Allowance | None = None, see: Callable[[RunResult], None] = lambda _: None
-) -> tuple[RunResult, str]:
+def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult, str]:
     """A repeat in which the broken invariant leads to a wrong answer, or else the run itself; and a sentence on that.
 
     The sentence is "" if the run has failed in another way, or the user has chosen its steps or its faults.
@@ -48,15 +47,17 @@ def carry_on(
     allowed = [family for family in FAMILIES if family in named]
     if not allowed:
         return result, "No client got a wrong answer. That may take partitions or kills, and this test has none."
+    investigation.subject = result
     random, deadline, repeats = stream(test.seed, "carrying on"), processor_time() + SECONDS, 0
     while repeats < REPEATS and not (repeats and processor_time() > deadline):
-        if allowance and allowance.share_after(result.cpu_seconds) > (SHARE if repeats else 1):
+        if investigation.allowance.share_after(result.cpu_seconds) > (SHARE if repeats else 1):
+            break
+        plan = _with_further_faults(result.plan, sign.source, allowed, random)
+        try:
+            repeat = investigation.rerun(test, plan, purpose="with further faults")
+        except OutOfTime:
             break
         repeats += 1
-        repeat = run(test, recording=Recording(_with_further_faults(result.plan, sign.source, allowed, random), ""))
-        see(repeat)
-        if repeat.was_stopped:
-            raise KeyboardInterrupt
         failure = failure_of(repeat)
         if failure is not None and failure.kind == "answer" and sign.is_same(first_sign(repeat)):
             return repeat, (

@@ -5,9 +5,10 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from ..allowance import Allowance, OutOfTime
+from ..allowance import OutOfTime
 from ..definition.catalogue import reading_once
 from ..driving.preparation import deploy, resolve
+from ..investigation import Investigation
 from ..run import RunResult
 from ..worlds.choice import kind_of_test
 from ..worlds.simulated.programs import Programs
@@ -43,18 +44,18 @@ class Shrunk:
 @reading_once()
 def shrink(
     result: RunResult,
+    investigation: Investigation | None = None,
     *,
-    allowance: Allowance | None = None,
     checkpoint: Checkpoint | None = None,
     tell: Callable[[RunResult], None] = lambda _: None,
     processes: int = 1,
-    see: Callable[[RunResult], None] = lambda _: None,
+    after_trial: Callable[[], None] = lambda: None,
 ) -> Shrunk:
     """Look for the smallest test that fails in the same way as the run.
 
-    The same run gives the same test, unless the `allowance` or Ctrl-C ends the search. It begins at the `checkpoint`,
+    The same run gives the same test, unless the time limit or Ctrl-C ends the search. It begins at the `checkpoint`,
     and keeps that up to date. `tell` is given each result that is smaller than those before. Trials that cost seconds
-    run in so many `processes`. `see` is given each trial, because one may fail in another way.
+    run in so many `processes`. The `investigation` has the time limit, and collects other failures.
     """
     system, workload = resolve(result.test)
     if result.test.trace or workload.script:
@@ -67,10 +68,12 @@ def shrink(
     def show(trial: RunResult) -> None:
         if trial is trials.result:
             tell(trial)
-        see(trial)
+        after_trial()
 
+    investigation = investigation or Investigation()
+    investigation.subject = result
     with closing(Workers(processes if is_costly else 1)) as workers:
-        trials = Trials(result, workers, allowance or Allowance(), checkpoint or Checkpoint(), show)
+        trials = Trials(investigation, workers, checkpoint or Checkpoint(), show)
         try:
             is_complete = _follow_schedule(
                 trials, 0 if is_costly else SEEDS_OF_SERVICES if is_service else SEEDS_OF_NODES
@@ -82,12 +85,13 @@ def shrink(
     return Shrunk(trials.result, len(trials.checkpoint.tried), minimal=is_minimal, finished=is_complete)
 
 
-def renumbered(result: RunResult) -> RunResult:
+def renumbered(result: RunResult, investigation: Investigation) -> RunResult:
     """The run with its faults numbered by their positions, if it then fails in the same way; else the run itself.
 
     The number of a fault is part of its random draws, so other seeds are tried too, where trials are cheap.
     """
-    trials = Trials(result, Workers(), Allowance(), Checkpoint(), lambda _: None)
+    investigation.subject = result
+    trials = Trials(investigation, Workers(), Checkpoint())
     trials.allow(POLISH)
     try:
         trials.first(numbered_faults(result.test), 0 if kind_of_test(result.test).costly else SEEDS_OF_NODES)

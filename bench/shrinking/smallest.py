@@ -2,14 +2,12 @@
 
 import shutil
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
-from splitbrain.reports.failure import fails_alike
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.page import render
 from splitbrain.reports.record import Size
@@ -17,12 +15,12 @@ from splitbrain.reports.story.sketch import sketch
 from splitbrain.reports.words import counted
 from splitbrain.support import output_file
 
-from ..allowance import Allowance
 from ..directories.directory import explained, read_servers
 from ..directories.names import REPORT, SMALLEST
 from ..driving.driver import Progress
 from ..driving.preparation import resolve
 from ..driving.replay_command import replay_command
+from ..investigation import Investigation, NotSaved
 from ..run import Recording, RunResult, run, store
 from ..worlds.choice import kind_of_test
 from .carrying_on import carry_on
@@ -35,22 +33,13 @@ KEEPS: Final = "Ctrl-C keeps the smallest run so far"
 
 
 class Shrinking:
-    """Shrinks the `recorded` run, from the checkpoint in its `directory`. `see` is given each trial."""
+    """Shrinks the `recorded` run, from the checkpoint in its `directory`."""
 
-    def __init__(
-        self,
-        recorded: RunResult,
-        directory: Path,
-        allowance: Allowance,
-        progress: Callable[[Progress], None],
-        see: Callable[[RunResult], None],
-    ) -> None:
+    def __init__(self, recorded: RunResult, directory: Path, investigation: Investigation) -> None:
         self.checkpoint = checkpoint_of(recorded, directory)
         self.smallest = self._recorded = recorded
         self._directory = directory
-        self._allowance = allowance
-        self._progress = progress
-        self._see = see
+        self._investigation = investigation
         self._is_costly = kind_of_test(recorded.test).costly
         self._carried_on = ""
 
@@ -63,14 +52,14 @@ class Shrinking:
 
         self._report()
         try:
-            self.smallest, self._carried_on = carry_on(self._recorded, self._allowance, self._see)
+            self.smallest, self._carried_on = carry_on(self._recorded, self._investigation)
             return shrink(
                 self.smallest,
-                allowance=self._allowance,
+                self._investigation,
                 checkpoint=self.checkpoint,
                 tell=take,
                 processes=processes,
-                see=self._after_trial,
+                after_trial=self._after_trial,
             )
         finally:
             self.checkpoint.save(self._directory)
@@ -98,8 +87,7 @@ class Shrinking:
             msgspec.structs.replace(self.checkpoint, event_log=record.event_log).save(stored.directory)
         return stored
 
-    def _after_trial(self, trial: RunResult) -> None:
-        self._see(trial)
+    def _after_trial(self) -> None:
         self._report()
         if self._is_costly:
             self.checkpoint.save(self._directory)
@@ -107,30 +95,26 @@ class Shrinking:
     def _report(self) -> None:
         size = size_of(self.smallest)
         left = f"{counted(size.operations, 'operation')} and {counted(size.faults, 'fault')} left"
-        phase = f"shrinking, {left} after {self._allowance.words}; trial {len(self.checkpoint.tried) + 1}"
-        self._progress(Progress(phase, 0, 0, KEEPS))
+        spent = self._investigation.allowance.words
+        phase = f"shrinking, {left} after {spent}; trial {len(self.checkpoint.tried) + 1}"
+        self._investigation.progress(Progress(phase, 0, 0, KEEPS))
 
 
 def keep_smallest(
-    result: RunResult,
-    directory: Path,
-    allowance: Allowance,
-    progress: Callable[[Progress], None],
-    processes: int = 1,
-    see: Callable[[RunResult], None] = lambda _: None,
+    result: RunResult, directory: Path, investigation: Investigation, processes: int = 1
 ) -> tuple[RunResult | None, bool]:
     """The smallest run found within the allowance, and whether the search came to its end.
 
     The run is kept in `smallest/` of the directory, and the report there is written again to show it. Raises
     RunDirectoryError if that is not possible.
     """
-    shrinking = Shrinking(result, directory, allowance, progress, see)
+    shrinking, allowance = Shrinking(result, directory, investigation), investigation.allowance
     is_too_long = result.events > allowance.seconds * EVENTS_PER_SECOND
     shrunk = Shrunk(None, 0) if is_too_long else shrinking.search(processes)
     small = None
     if shrunk.result is not None and (shrunk.finished or size_of(shrunk.result) != size_of(result)):
-        progress(Progress("repeating the smallest run, for its logs and its story", 0, 0, KEEPS))
-        small = _kept(shrinking, shrunk, directory / SMALLEST, allowance, see)
+        investigation.progress(Progress("repeating the smallest run, for its logs and its story", 0, 0, KEEPS))
+        small = _kept(shrinking, shrunk, directory / SMALLEST, investigation)
         if small is None:
             return None, False
         _show_in_report(small, result, directory)
@@ -145,25 +129,20 @@ def size_of(result: RunResult) -> Size:
     return result.record.size(len(result.history))
 
 
-def _kept(
-    shrinking: Shrinking, shrunk: Shrunk, where: Path, allowance: Allowance, see: Callable[[RunResult], None]
-) -> RunResult | None:
+def _kept(shrinking: Shrinking, shrunk: Shrunk, where: Path, investigation: Investigation) -> RunResult | None:
     """The smallest run in its directory; None if its repeat has differed, or it cannot be written."""
     shutil.rmtree(where, ignore_errors=True)  # An earlier search has left its result there.
-    small = None
     if not shrunk.interrupted:
-        recording = shrinking.recording(where, minimal=shrunk.minimal)
-        has_time_for_trials = shrunk.finished and allowance.share_after() < HURRY
-        with suppress(KeyboardInterrupt):
-            small = run(shrinking.smallest.test, where, recording=recording, trials=has_time_for_trials)
-            see(small)
-    if small is None or small.was_stopped:
+        small, recording = shrinking.smallest, shrinking.recording(where, minimal=shrunk.minimal)
+        has_time = shrunk.finished and investigation.allowance.share_after() < HURRY
+        saved = investigation.save(small, lambda: run(small.test, where, recording=recording, trials=has_time))
+        if not isinstance(saved, NotSaved):
+            return saved
         shutil.rmtree(where, ignore_errors=True)
-        small = shrinking.store(where)
-    if fails_alike(shrinking.smallest, small) and not small.unwritten:
-        return small
-    shutil.rmtree(where, ignore_errors=True)
-    return None
+        if not saved.interrupted:
+            return None
+    stored = shrinking.store(where)
+    return None if stored.unwritten else stored
 
 
 def _show_in_report(small: RunResult, result: RunResult, directory: Path) -> None:

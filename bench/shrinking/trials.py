@@ -9,10 +9,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.reports.failure import fails_alike
-
-from ..allowance import Allowance, OutOfTime
+from ..allowance import OutOfTime
 from ..definition.test import Test, run_id
+from ..investigation import Investigation, expected_cost
 from ..run import RunResult
 from .checkpoint import Checkpoint
 from .clues import with_later_value
@@ -21,12 +20,10 @@ from .workers import Workers
 
 TRY: Final = 100
 """So many events cost as much as whatever else belongs to a trial."""
-START: Final = 0.25
-"""The least share of a run's cost that a shorter run of the same servers is expected to have."""
 
 
 class Trials:
-    """`result` is the smallest trial that has failed as the run `failed` did. `see` is given each trial after that.
+    """`result` is the smallest trial that has failed as the investigated run did. `tell` is called after each trial.
 
     No trial begins once all have had `events_left`, which is the same limit on each machine. The methods raise
     OutOfTime if a trial does not fit into the allowance or more than its `share` is used, and KeyboardInterrupt.
@@ -34,21 +31,20 @@ class Trials:
 
     def __init__(
         self,
-        failed: RunResult,
+        investigation: Investigation,
         workers: Workers,
-        allowance: Allowance,
         checkpoint: Checkpoint,
-        see: Callable[[RunResult], None],
+        tell: Callable[[RunResult], None] = lambda _: None,
     ) -> None:
-        self.failed = failed
+        self.failed = investigation.subject
         self.checkpoint = checkpoint
         self.result: RunResult | None = None
         self._latest: RunResult | None = None
         self.events_left = 0
         self.share = 1.0
         self._workers = workers
-        self._allowance = allowance
-        self._see = see
+        self._investigation = investigation
+        self._tell = tell
 
     @property
     def smallest(self) -> RunResult:
@@ -104,38 +100,17 @@ class Trials:
     def _fails(self, test: Test, later: Iterable[Test]) -> bool:
         cost = expected_cost(test, self.smallest)
         reserve = cost if self.result is None else self.result.cpu_seconds  # The smallest run is repeated to keep it.
-        self._allowance.require(cost + reserve)
-        if self._allowance.share_after() > self.share:
+        if self._investigation.allowance.share_after() > self.share:
             raise OutOfTime
-        self._latest = result = self._workers.result(test, later, partial(self._allowance.watch, reserve=reserve))
-        if result is not None and result.was_stopped:
-            self._see(result)
-            raise KeyboardInterrupt
+        self._latest = result = self._investigation.attempt(partial(self._workers.result, test, later), cost, reserve)
         self.events_left -= TRY + (0 if result is None else result.events)
-        fails = result is not None and fails_alike(self.failed, result)
+        fails = result is not None and self._investigation.is_reproduction(result)
         if fails:
             self.result, self.checkpoint.smallest = result, test
         self.checkpoint.tried.add(run_id(test))
         if result is not None:
-            self._see(result)
+            self._tell(result)
         return fails
-
-
-def expected_cost(test: Test, measured: RunResult) -> float:
-    """The CPU seconds of a test that was cut from the `measured` run."""
-    if test.plan and test.plan.walk:
-        share = len(test.plan.walk) / max(1, len(measured.plan.walk))
-    elif test.plan and test.plan.aim:
-        share = test.plan.aim.most / max(1, sum(each.place is not None for each in measured.record.effects))
-    elif test.requests:
-        of_requests = len(test.requests) / max(1, len(measured.test.requests or measured.history))
-        of_time = test.time / max(
-            1, (measured.record.healed_at or measured.record.ended_at) - measured.record.started_at
-        )
-        share = (of_requests + of_time) / 2
-    else:
-        share = 1
-    return measured.cpu_seconds * (START + (1 - START) * min(1, share))
 
 
 def _after_a_pass(begin: Callable[[], Proposals], answers: Sequence[bool]) -> Iterator[Test]:

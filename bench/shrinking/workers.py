@@ -6,7 +6,7 @@ next. The search gets the same results in the same order on any number of cores,
 
 import os
 import signal
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from itertools import chain, islice
 from multiprocessing.connection import Connection, Pipe, wait
 from typing import Final, NoReturn
@@ -17,10 +17,9 @@ from splitbrain.support.interrupts import PRESSES, blocked, unblocked
 
 from ..allowance import LOOK_EVERY
 from ..definition.test import Test
+from ..investigation import Watcher
 from ..run import Progress, RunResult, run
 from ..worlds.processes.workspace import die_with
-
-Watcher = Callable[[Progress], None]
 
 CONFIGURATIONS: Final = 100_000
 """What judging one trial may take. There is no limit in seconds: it would not give the same result each time."""

@@ -19,7 +19,8 @@ from splitbrain.bench.aiming import search_run
 from splitbrain.bench.allowance import Allowance, OutOfTime, living_time
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.directories.directory import read_record
-from splitbrain.bench.second_failures import CUT, SecondFailures, kept_second_failures
+from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.second_failures import CUT, kept_second_failures
 from splitbrain.bench.shrinking.clues import clues_of
 from splitbrain.bench.shrinking.excerpts import late_excerpt
 from splitbrain.bench.shrinking.smallest import keep_smallest
@@ -89,14 +90,19 @@ def test_a_checkpoint_that_does_not_fit_is_ignored(content, monkeypatch):
 def test_after_ctrl_c_the_smallest_run_is_kept_without_a_repeat(monkeypatch, capsys):
     recorded, smaller = run(stored("stale read"), "run", trials=False), []
 
-    def see(trial):
-        if trial.found_by and len(trial.history) < len(recorded.history) / 2:
-            smaller.append(trial)
-            monkeypatch.setattr(RUN, "play", None)
-            raise KeyboardInterrupt
-
     said = []
-    small, finished = keep_smallest(recorded, Path("run"), Allowance(1000), said.append, see=see)
+
+    class Interrupted(Investigation):
+        def attempt(self, *arguments):
+            if smaller:
+                monkeypatch.setattr(RUN, "play", None)
+                raise KeyboardInterrupt
+            trial = super().attempt(*arguments)
+            if self.is_reproduction(trial) and len(trial.history) < len(recorded.history) / 2:
+                smaller.append(trial)
+            return trial
+
+    small, finished = keep_smallest(recorded, Path("run"), Interrupted(Allowance(1000), said.append))
     assert (small.test, finished) == (smaller[0].test, False)
     assert read_record(Path("run/smallest")).command == "splitbrain replay run/smallest"
     assert said[0].phase.endswith("of at most 1000 s of CPU time; trial 1")
@@ -155,9 +161,9 @@ def test_a_trial_that_only_loses_liveness_is_shown_with_its_doubt(monkeypatch):
     first = run(STORE, "first", world="simulated")
     trial = run(STORE, world="simulated", requests=[Request("read", "x", thread=0)])
     lost = Liveness(promised=True, met=False, sentence="no read was ok")
-    others = SecondFailures()
-    others.see(replace(trial, record=msgspec.structs.replace(trial.record, grade="invalid", liveness=lost)))
-    assert len(others.beside(first)) == 1
+    investigation = Investigation()
+    investigation.record(replace(trial, record=msgspec.structs.replace(trial.record, grade="invalid", liveness=lost)))
+    assert len(investigation.other_failures(first, first.directory)) == 1
     assert CUT in next(kept_second_failures(Path("first"))).text
 
 
@@ -191,3 +197,10 @@ def test_a_scene_goes_with_its_time_and_its_requests(three_pauses):
 def test_a_failure_in_a_slow_last_request_has_no_excerpt_of_negative_length(three_pauses):
     test = msgspec.structs.replace(three_pauses.run.test, requests=[Request("ping", thread=0)], schedule=())
     assert not list(late_excerpt(replace(three_pauses, begin=30 * SECOND, end=30 * SECOND, spans={}), test))
+
+
+def test_an_internal_error_after_a_failure_prints_its_traceback_on_request(monkeypatch, capsys):
+    made_up(monkeypatch, step=lambda phase: phase == "trial" and [].pop())
+    monkeypatch.setenv("SPLITBRAIN_TRACEBACK", "1")
+    assert command(["run", *TEST, "--shrink"]) == 1
+    assert f'File "{__file__}"' in capsys.readouterr().err

@@ -11,6 +11,7 @@ from stored_plans import stored
 
 from splitbrain import Fault, History, RunResult, Test, check, run
 from splitbrain.bench.allowance import Allowance
+from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking import cuts, schedule, search, trials, workers
 from splitbrain.bench.shrinking.clues import clues_of, is_named_at_once
 from splitbrain.bench.shrinking.cuts import (
@@ -83,7 +84,7 @@ def test_ctrl_c_keeps_the_run_while_its_faults_are_renumbered(
         raise KeyboardInterrupt
 
     monkeypatch.setattr(trials.Trials, "first", interrupted)
-    assert renumbered(stale) == replace(stale, interrupted=True)
+    assert renumbered(stale, Investigation()) == replace(stale, interrupted=True)
 
 
 def test_trials_run_side_by_side(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -122,14 +123,14 @@ def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> N
 def test_a_failure_that_needs_luck_gets_many_seeds_for_its_excerpt(
     stale: RunResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def is_lucky(_: RunResult, result: RunResult) -> bool:
+    def is_lucky(_: Investigation, result: RunResult) -> bool:
         return result.test.seed == 3 * schedule.FEW_SEEDS
 
     whole, told = next(chosen(stale)), list[RunResult]()
     excerpt = msgspec.structs.replace(whole, requests=whole.requests[:10])
     monkeypatch.setattr(schedule, "late_excerpt", lambda clues, test: [excerpt])
-    monkeypatch.setattr(trials, "fails_alike", is_lucky)
-    shrink(stale, tell=told.append, allowance=UsedAfter(told, 1.1))
+    monkeypatch.setattr(Investigation, "is_reproduction", is_lucky)
+    shrink(stale, Investigation(UsedAfter(told, 1.1)), tell=told.append)
     assert [each.test.requests for each in told] == [excerpt.requests]
 
 
@@ -170,7 +171,7 @@ def test_a_fault_after_the_failure_is_left_out_at_once(stale: RunResult) -> None
 
 def test_trials_end_at_the_violation_but_the_smallest_run_is_complete(stale: RunResult) -> None:
     told: list[RunResult] = []
-    smallest = shrink(stale, tell=told.append, allowance=UsedAfter(told, 0.9)).result
+    smallest = shrink(stale, Investigation(UsedAfter(told, 0.9)), tell=told.append).result
     assert "stopped at the first violation" in told[0].record.sentence
     assert smallest is not None
     assert (smallest.test.stop_on_violation, cause(smallest)) == (False, cause(stale))

@@ -17,6 +17,7 @@ from splitbrain.bench.exploring.exploration import Strategy, explore
 from splitbrain.bench.exploring.problem import Problem
 from splitbrain.bench.exploring.traces import as_test
 from splitbrain.bench.inquiry.rerun import observed
+from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.smallest import keep_smallest
 from splitbrain.reports.story.repeated_changes import repeats
@@ -100,7 +101,7 @@ def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path
 @pytest.mark.slow
 def test_the_story_of_the_smallest_run_is_true(name: str, told: str, tmp_path: Path) -> None:
     result = run(stored(name), tmp_path / "run", trials=False)
-    smallest, _ = keep_smallest(result, tmp_path / "run", Allowance(100), lambda _: None)
+    smallest, _ = keep_smallest(result, tmp_path / "run", Investigation(Allowance(100)))
     assert smallest is not None
     assert smallest.record.story is not None
     assert_true(smallest)

@@ -9,6 +9,7 @@ from seed_search import first, seeds
 from splitbrain import Test, run
 from splitbrain.bench.allowance import Allowance
 from splitbrain.bench.campaign.counting.former_causes import former_causes
+from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking import carrying_on
 from splitbrain.bench.shrinking.carrying_on import carry_on
 from splitbrain.errors import UsageError
@@ -47,7 +48,7 @@ def test_a_goal_without_sense_is_refused(options):
 
 def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives(unseen, monkeypatch):
     monkeypatch.setattr(carrying_on, "SECONDS", inf)
-    carried, sentence = carry_on(unseen)
+    carried, sentence = carry_on(unseen, Investigation())
     assert failure_of(carried).kind == "answer"
     assert carried.record.findings[0] == unseen.record.findings[0]
     assert "carried it on to this wrong answer" in sentence
@@ -57,7 +58,7 @@ def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives
 def test_a_search_in_vain_says_how_far_it_went(monkeypatch):
     monkeypatch.setattr(carrying_on, "SHARE", 0)
     harmless = first(seeds("sharded", bug="never-deletes"), lambda result: result.found_by == ("deleted",))
-    carried, sentence = carry_on(harmless, Allowance(1000))
+    carried, sentence = carry_on(harmless, Investigation(Allowance(1000)))
     assert carried is harmless
     assert sentence.startswith("No client got a wrong answer, nor in 1 repeat with further faults (at most 3 s")
 

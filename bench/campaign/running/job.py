@@ -31,8 +31,8 @@ from ...allowance import Allowance
 from ...definition.catalogue import reading_once
 from ...definition.test import Test
 from ...driving.replay_command import command, replay_command
-from ...run import KEEPS_FAILURE, Progress, Recording, RunResult, run, store
-from ...second_failures import SecondFailures
+from ...investigation import Investigation
+from ...run import Progress, Recording, RunResult, run, store
 from ...worlds.choice import kind_of_test
 from .row import ERROR, NOT_STARTED, Arcs, Repeat, Row
 
@@ -104,8 +104,7 @@ class _Work:
         self._started, self._begun, self._cpu = time.time(), time.monotonic(), processor_time()
         self._result: RunResult | None = None
         self._searched: SearchRun | None = None
-        self._others = SecondFailures()
-        self._repeats = 0
+        self._investigation = Investigation(progress=progress, budget=Budget(*job.budget))
 
     def finish(self, tell: Callable[[RunResult], None] | None) -> Row:
         job, shrinking, others = self._job, "", list[RunResult]()
@@ -115,12 +114,12 @@ class _Work:
                 result = self._run_and_blame() if job.blames else self._run(job.test, job.directory, tell=self._know)
                 self._result = result
                 if job.shrink_seconds:
-                    shrinking = _shrink(job, result, time.monotonic() - self._begun, self._others)
+                    shrinking = _shrink(job, result, time.monotonic() - self._begun, self._investigation)
         except ContractError as error:
             return self._timed(without_result(job, NOT_STARTED, str(error)))
         assert self._result is not None
         with aftermath:
-            others = self._others.beside(self._result)
+            others = self._investigation.other_failures(self._result, self._result.directory)
         result = changed(
             self._result,
             unwritten=(*self._result.unwritten, *aftermath.notes),
@@ -136,7 +135,7 @@ class _Work:
         folder = None if job.directory is None else Path(job.directory).parent
         plan = job.test.plan
         kind = WalkRun if plan and plan.walk else StallRun if plan and plan.stalls else AimedRun
-        self._searched = searched = kind(self._run_unkept, self._others, self._know, folder)
+        self._searched = searched = kind(self._run_unkept, self._investigation, self._know, folder)
         searched.effort = job.effort or searched.effort
         searched.judge(job.test)
         searched.find_place(job.unplaced)
@@ -144,17 +143,7 @@ class _Work:
         return searched.result
 
     def _run_unkept(self, test: Test) -> RunResult:
-        allowance, budget = self._searched.allowance if self._searched else None, Budget(*self._job.budget)
-        if allowance is None:
-            return run(test, None, self._progress_of("to see whether a choice of the search is the cause"), budget)
-        show = self._progress_of(f"to find the place, after {allowance.words}")
-
-        def progress(now: Progress) -> None:
-            allowance.watch(now)
-            if show is not None:
-                show(now)
-
-        return run(test, None, progress, budget)
+        return run(test, None, self._progress_of("without a choice of the search"), Budget(*self._job.budget))
 
     def _run_again(self, result: RunResult, wanted: Path) -> RunResult:
         record = result.record
@@ -185,12 +174,7 @@ class _Work:
 
     def _progress_of(self, purpose: str) -> Callable[[Progress], None] | None:
         """A repeat of a failed run says that it is one."""
-        progress = self._progress
-        if progress is None or not self._has_failed():
-            return progress
-        self._repeats += 1
-        phase = f"repeat {self._repeats}, {purpose}"
-        return lambda now: progress(Progress(phase, now.now, now.operations, KEEPS_FAILURE))
+        return self._investigation.progress_of_rerun(purpose) if self._has_failed() else self._progress
 
     def _know(self, result: RunResult) -> None:
         had_failed, self._result = self._has_failed(), result
@@ -227,7 +211,7 @@ def _second(job: Job, result: RunResult) -> Repeat:
     return Repeat(**asdict(row), of=str(job.number), repeats="second", test=result.test)
 
 
-def _shrink(job: Job, result: RunResult, seconds_to_keep: float, others: SecondFailures) -> str:
+def _shrink(job: Job, result: RunResult, seconds_to_keep: float, investigation: Investigation) -> str:
     """Shrink a run that has failed, and return why that ended early; "" if it did not.
 
     The smallest run must be explained and kept too, which takes less time.
@@ -239,9 +223,8 @@ def _shrink(job: Job, result: RunResult, seconds_to_keep: float, others: SecondF
     left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
     if left <= 0:
         return OUT_OF_TIME
-    smallest, finished = keep_smallest(
-        result, result.directory, Allowance(job.shrink_seconds, left), lambda _: None, see=others.see
-    )
+    investigation.allowance = Allowance(job.shrink_seconds, left)
+    smallest, finished = keep_smallest(result, result.directory, investigation)
     if finished:
         return "" if smallest is not None else "no changed run failed in the same way"
     return OUT_OF_TIME if left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short for it"

@@ -16,6 +16,7 @@ from traced import needs_tracer, require
 
 from splitbrain import Fault, Outline, Plan, Stalls, Test, Trigger, UsageError, run
 from splitbrain.bench.aiming.stall_blame import blame_stalls
+from splitbrain.bench.investigation import Investigation
 from splitbrain.nemesis.aiming.stall_draws import StallDraws
 from splitbrain.nemesis.aiming.stall_sites import StallPoint
 from splitbrain.nemesis.aiming.staller import Staller
@@ -88,7 +89,7 @@ def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
     stalls = replace(RULES, only=(*sorted(needed), "stall: in serve, after send"))
     test = Test(STORE, options={"code": "twofold"}, seed=1, plan=Plan((), Outline(8 * SECOND), stalls=stalls))
     told = []
-    blame_stalls(run(test), run, told.append)
+    blame_stalls(investigating(test), told.append)
     assert {*told[-1].plan.blamed} == needed
     assert told[-1].record.place.count("a thread of n1 stood") == 2
 
@@ -116,7 +117,7 @@ def test_a_thread_stands_in_the_program_of_an_image(store, tmp_path, monkeypatch
 def test_the_blame_goes_from_the_holder_of_the_lock_to_the_window(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_lock",))
     told = []
-    blame_stalls(run(Test(STORE, seed=1, plan=Plan((), Outline(10 * SECOND), stalls=stalls))), run, told.append)
+    blame_stalls(investigating(Test(STORE, seed=1, plan=Plan((), Outline(10 * SECOND), stalls=stalls))), told.append)
     assert re.search(r"store.c:16\), after|store.c:17\), before", told[-1].record.place)
 
 
@@ -216,3 +217,9 @@ def test_a_point_that_earlier_runs_have_tried_gives_way_to_a_new_one():
 def test_a_stall_that_cannot_happen_is_refused(system, faults, words):
     with pytest.raises(UsageError, match=words):
         run(Test(system, faults=faults))
+
+
+def investigating(test):
+    investigation = Investigation()
+    investigation.subject = run(test)
+    return investigation

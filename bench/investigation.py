@@ -1,0 +1,190 @@
+"""Runs the reruns that follow a failure: controls, fault localization, shrinking and saving.
+
+The search and the shrinker only propose tests. Each result passes through here, so no failure of a rerun is lost.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+from shutil import rmtree
+from typing import Final, TypeAlias, TypeVar
+
+import msgspec
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.failure import Failure, fails_alike, failure_of, failures_of, first_sign
+from splitbrain.reports.origin import Origin
+
+from .allowance import Allowance
+from .definition.test import Test, run_id
+from .directories.names import OTHERS
+from .run import KEEPS_FAILURE, Progress, Recording, RunResult, run, store
+from .second_failures import may_lack_requests, with_workload_doubt
+
+Watcher: TypeAlias = Callable[[Progress], None]
+Outcome = TypeVar("Outcome", bound=RunResult | None)
+
+START: Final = 0.25
+"""The least share of a run's cost that a shorter run of the same servers is expected to have."""
+
+
+@dataclass(frozen=True)
+class NotSaved:
+    """Why the rerun that should have saved a run was discarded."""
+
+    reason: str
+    interrupted: bool = False
+
+
+class Investigation:
+    """The reruns for the failure of `subject`. Callers replace the subject when they have a simpler run.
+
+    `allowance` limits the time of all reruns, and `budget` their checkers. A rerun raises OutOfTime if it does not
+    fit into the allowance, and KeyboardInterrupt after Ctrl-C.
+    """
+
+    subject: RunResult
+
+    def __init__(
+        self, allowance: Allowance | None = None, progress: Watcher | None = None, budget: Budget | None = None
+    ) -> None:
+        self.allowance = allowance or Allowance()
+        self.progress = progress or (lambda _: None)
+        self._budget = budget
+        self._is_localizing = False
+        self._reruns = 0
+        self._failed: dict[Origin, tuple[Failure, RunResult]] = {}
+
+    def reproduces(self, test: Test, *, in_race: bool = False) -> RunResult | None:
+        """The run of the test, if it has the subject's failure."""
+        result = self.rerun(test)
+        return result if self.is_reproduction(result, in_race=in_race) else None
+
+    def is_reproduction(self, result: RunResult, *, in_race: bool = False) -> bool:
+        """Whether the run has the same failure as the subject. For a race, a related failure is enough."""
+        failure, other = failure_of(self.subject), failure_of(result)
+        return failure is not None and (failure.is_related(other, in_race=True) if in_race else failure.is_same(other))
+
+    def rerun(self, test: Test, plan: Plan | None = None, *, purpose: str = "") -> RunResult:
+        """Run a test, and record its failure. `purpose` is for the progress line."""
+        return self.attempt(lambda watch: self._run(test, plan, watch, purpose), expected_cost(test, self.subject))
+
+    def control(self, test: Test) -> RunResult:
+        """Run a test that a correct system may fail, such as a risky move alone. The caller must judge its failure."""
+        _require_complete(self.subject)
+        return _require_complete(self._run(test, None, self.allowance.watch, ""))
+
+    def attempt(self, execute: Callable[[Watcher], Outcome], cost: float, reserve: float = 0.0) -> Outcome:
+        """A rerun that `execute` carries out, for example in another process. It must call the watcher regularly.
+
+        The rerun is expected to `cost` so many CPU seconds, and `reserve` seconds must be left after it.
+        """
+        _require_complete(self.subject)
+        self.allowance.require(cost + reserve)
+        result = execute(lambda progress: self.allowance.watch(progress, reserve))
+        if result is not None:
+            self.record(result)
+            _require_complete(result)
+        return result
+
+    @contextmanager
+    def localizing(self, seconds: float) -> Iterator[None]:
+        """A block of reruns that look for the responsible fault, with their own limit of CPU time."""
+        before = self.allowance
+        self.allowance, self._is_localizing = Allowance(seconds), True
+        try:
+            yield
+        finally:
+            self.allowance, self._is_localizing = before, False
+
+    def save(self, result: RunResult, run_in_directory: Callable[[], RunResult]) -> RunResult | NotSaved:
+        """Rerun a result in a directory, for its logs and its trace. This has no time limit.
+
+        A rerun that ends differently or is incomplete is removed. The caller can still `store` the result itself.
+        """
+        try:
+            saved = run_in_directory()
+        except KeyboardInterrupt:
+            return NotSaved("the rerun was interrupted", interrupted=True)
+        self.record(saved)
+        is_same = fails_alike(result, saved) if result.found_by else saved.grade != "valid"
+        if is_same and not saved.was_stopped and not saved.unwritten:
+            return saved
+        if saved.directory is not None:
+            rmtree(saved.directory, ignore_errors=True)
+        return NotSaved("; ".join(saved.unwritten) or f"a repeat differed, and was {saved.grade}", saved.was_stopped)
+
+    def record(self, result: RunResult) -> None:
+        """Remember the first run with each origin. A run that certainly shows a bug replaces a doubtful one."""
+        failure = first_sign(result)
+        if failure is None:
+            return
+        known = self._failed.get(failure.origin)
+        if may_lack_requests(result):
+            self._failed.setdefault(failure.origin, (failure, with_workload_doubt(result)))
+        elif known is None or may_lack_requests(known[1]):
+            self._failed[failure.origin] = failure, result
+
+    def other_failures(self, reported: RunResult, directory: Path | None) -> list[RunResult]:
+        """The reruns with a failure that the `reported` run lacks. They are stored in the directory's `others/`."""
+        shown, others = list(failures_of(reported)), []
+        if not shown:
+            return []
+        for failure, result in self._failed.values():
+            # Only a complete workload has the later reads that tell a stale read from a lost write.
+            is_exact = failure.kind == "answer" and not result.test.requests
+            if not any(map(failure.is_same if is_exact else failure.is_related, shown)):
+                shown.append(failure)
+                others.append(replace(result, directory=None))
+        if directory is None:
+            return others
+        return [store(each, directory / OTHERS / run_id(each.test)) for each in others]
+
+    def progress_of_rerun(self, purpose: str) -> Watcher:
+        """The progress function for the next rerun."""
+        self._reruns += 1
+        phase = f"repeat {self._reruns}, {purpose}"
+        return lambda now: self.progress(Progress(phase, now.now, now.operations, KEEPS_FAILURE))
+
+    def _run(self, test: Test, plan: Plan | None, watch: Watcher, purpose: str) -> RunResult:
+        if self._is_localizing:
+            test, purpose = self._ending_early(test), f"to find the place, after {self.allowance.words}"
+        show = self.progress_of_rerun(purpose or "to see whether a choice of the search is the cause")
+
+        def progress(now: Progress) -> None:
+            watch(now)
+            show(now)
+
+        return run(test, None, progress, self._budget, recording=None if plan is None else Recording(plan, ""))
+
+    def _ending_early(self, test: Test) -> Test:
+        """After a crash, clients would otherwise wait for minutes for a recovery."""
+        failure = failure_of(self.subject)
+        if failure is not None and failure.kind in ("crash", "liveness") and test.goal == "all":
+            return msgspec.structs.replace(test, stop_on_violation=True)
+        return test
+
+
+def expected_cost(test: Test, measured: RunResult) -> float:
+    """The CPU seconds of a test that was cut from the `measured` run."""
+    if test.plan and test.plan.walk:
+        share = len(test.plan.walk) / max(1, len(measured.plan.walk))
+    elif test.plan and test.plan.aim:
+        share = test.plan.aim.most / max(1, sum(each.place is not None for each in measured.record.effects))
+    elif test.requests:
+        of_requests = len(test.requests) / max(1, len(measured.test.requests or measured.history))
+        of_time = test.time / max(
+            1, (measured.record.healed_at or measured.record.ended_at) - measured.record.started_at
+        )
+        share = (of_requests + of_time) / 2
+    else:
+        share = 1
+    return measured.cpu_seconds * (START + (1 - START) * min(1, share))
+
+
+def _require_complete(result: RunResult) -> RunResult:
+    if result.was_stopped:
+        raise KeyboardInterrupt
+    return result

@@ -1,0 +1,27 @@
+"""A stall point is blamed only if the failure needs a stall. The runs are made up."""
+
+import made_up_runs
+import pytest
+from made_up_runs import STORE, MadeUpRuns
+from msgspec.structs import replace
+
+from splitbrain import Outline, Plan, Test, run
+from splitbrain.bench.aiming.stall_blame import blame_stalls
+from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.investigation import Investigation
+
+POINT = "stall: in swap, after pthread_mutex_unlock"
+
+
+@pytest.mark.parametrize("needs_stall", [True, False])
+def test_the_control_without_stalls_decides(needs_stall, monkeypatch):
+    MadeUpRuns(monkeypatch, lambda had: "lost write" if POINT in had or not needs_stall else "valid")
+    kill = made_up_runs._fault
+    monkeypatch.setattr(made_up_runs, "SITES", (POINT,))
+    monkeypatch.setattr(made_up_runs, "_hits", lambda test: [POINT] if test.plan.stalls else [])
+    monkeypatch.setattr(made_up_runs, "_fault", lambda unit, hit: replace(kill(unit, hit), family="stall"))
+    stalls = plan_of(Test(STORE, world="simulated", faults="stall", seed=1)).stalls
+    investigation, simpler = Investigation(), []
+    investigation.subject = run(STORE, world="simulated", seed=1, plan=Plan((), Outline("10s"), stalls=stalls))
+    blame_stalls(investigation, simpler.append)
+    assert simpler[-1].plan.blamed == ((POINT,) if needs_stall else ())
