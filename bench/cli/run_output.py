@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -20,9 +19,10 @@ from ..definition.test import Test
 from ..directories.directory import CAPTURE, DATA, LOGS, Results, link_latest
 from ..directories.names import HISTORY, REPORT
 from ..driving.replay_command import replay_command
+from ..investigation import Investigation
 from ..keeper import results_of
 from ..run import Recording, RunResult, run
-from ..second_failures import SecondFailures, kept_second_failures
+from ..second_failures import kept_second_failures
 from ..worlds.choice import kind_of_test
 from .commands import keep_failing
 from .jobs import jobs
@@ -159,12 +159,12 @@ def shrunk(
     """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
     from ..shrinking.smallest import keep_smallest  # A valid run does without it.
 
-    small, finished, others = None, False, SecondFailures()
+    small, finished, investigation = None, False, Investigation(allowance, progress)
     with Aftermath("shrinking") as aftermath:
         try:
-            small, finished = keep_smallest(result, directory, allowance, progress, jobs(), see=others.see)
+            small, finished = keep_smallest(result, directory, investigation, jobs())
         finally:
-            others.beside(replace(result, directory=directory))
+            investigation.other_failures(result, directory)
     if aftermath.notes and not aftermath.interrupted:
         return None, [Line(f"note: {text}", "unsure") for text in aftermath.notes]
     smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)

@@ -8,6 +8,7 @@ from typing import TypeVar
 import msgspec
 
 from splitbrain.reports import legacy
+from splitbrain.reports.origin import Origin
 
 from ..exits import of_grade
 from .names import RESULTS, SMALLEST, TEST
@@ -33,6 +34,7 @@ class KeptRun:
     name: str = ""
     failure: str = ""
     """The name of the failure; "" if the run has not failed."""
+    origin: Origin | None = None
 
     @property
     def exit_code(self) -> int:
@@ -56,7 +58,17 @@ def kept_run(directory: Path) -> KeptRun | None:
     name = dict(record.facts).get("system", test.system).removesuffix(f" ({test.system})")
     failure = (results.violation.name or legacy.name_of_run(results.cause)) if results.violation else ""
     return KeptRun(
-        directory, ended, test.system, test.seed, *judged, test.bug, test.options, results.operations, name, failure
+        directory,
+        ended,
+        test.system,
+        test.seed,
+        *judged,
+        test.bug,
+        test.options,
+        results.operations,
+        name,
+        failure,
+        results.origin,
     )
 
 
@@ -86,6 +98,7 @@ class _Results(msgspec.Struct):
     record: _Record
     cause: str = ""
     violation: _Violation | None = None
+    origin: Origin | None = None
     operations: int = 0
 
 

@@ -15,6 +15,7 @@ import msgspec
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports import legacy
 from splitbrain.reports.cause import alike
+from splitbrain.reports.origin import Origin
 from splitbrain.reports.overview import FailureGroup
 from splitbrain.reports.words import variant
 
@@ -33,12 +34,16 @@ MOST: Final = 50
 
 
 class Kind(NamedTuple):
-    """The tests of a system with the same options that ended in the same way. `cause` is "" if they passed."""
+    """The tests of a system with the same options that ended in the same way.
+
+    `cause` is the name of their failure, and "" if they passed.
+    """
 
     system: str
     options: str
     cause: str
     grade: str
+    origin: Origin | None = None
 
 
 @dataclass(frozen=True)
@@ -178,7 +183,7 @@ class Campaign:
                 self.offset += len(line)
                 with suppress(msgspec.DecodeError, UnicodeError):
                     row = msgspec.json.decode(line, type=Row)
-                    kind = Kind(row.system, variant(row.bug, row.options), row.cause, row.grade)
+                    kind = Kind(row.system, variant(row.bug, row.options), row.name, row.grade, row.origin)
                     self.counts[kind] += 1
                     if self.counts[kind] == 1 and not row.passed and self._is_known(row):
                         self.known.add(kind)
@@ -219,7 +224,7 @@ class RunIndex:
             return system in ("", kind.system) and cause in ("", kind.cause)
 
         def has_chosen(each: Remembered) -> bool:
-            return any(is_chosen(Kind(each.system, "", example.cause, "")) for example in each.examples)
+            return any(is_chosen(Kind(each.system, "", example.name, "")) for example in each.examples)
 
         with self._lock:
             kept: defaultdict[Path, list[Entry]] = defaultdict(list)
@@ -349,8 +354,8 @@ class RunIndex:
                     self._kept[folder] = changed, kept_run(folder)
                 if (run := self._kept[folder][1]) is not None:
                     cause = run.cause or ("" if run.exit_code == VALID else alike(run.sentence))
-                    kind = Kind(run.system, variant(run.bug, run.options), cause, run.grade)
-                    name = run.failure or legacy.name_of_run(cause)
+                    name = run.failure or legacy.name_of(cause, ())
+                    kind = Kind(run.system, variant(run.bug, run.options), name, run.grade, run.origin)
                     entry = Entry(kind, name, run.seed, run.violation or run.sentence, run.operations, run.ended)
                     yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))
 
@@ -379,4 +384,4 @@ def _groups(counts: Counter[Kind], entries: Iterable[Entry], known: Container[Ki
     ):
         runs[entry.kind].append(entry)
     groups = (Group(kind, count, runs[kind][:MOST], kind in known) for kind, count in counts.items())
-    return sorted(groups, key=lambda each: (each.passed, each.known, not each.failed, -each.count, each.kind))
+    return sorted(groups, key=lambda each: (each.passed, each.known, not each.failed, -each.count, each.kind[:-1]))

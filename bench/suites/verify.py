@@ -25,8 +25,9 @@ from ..allowance import Allowance
 from ..definition.test import Arguments, Test
 from ..directories.directory import REPORT, place
 from ..driving.replay_command import replay_command
-from ..run import RunResult, keep, run
-from ..second_failures import SecondFailures, may_lack_requests, second_failure_lines
+from ..investigation import Investigation, NotSaved
+from ..run import Recording, RunResult, run, store
+from ..second_failures import may_lack_requests, second_failure_lines
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
 from ..worlds.choice import kind_of_test
@@ -137,7 +138,7 @@ def _run_variant(test: Test) -> RunResult:
         return run(test)
     known: list[RunResult] = []
     with Aftermath("its repeat", lambda: known and known[-1].found_by) as aftermath:
-        AimedRun(run, SecondFailures(), known.append).judge(test)
+        AimedRun(run, Investigation(), known.append).judge(test)
     return replace(known[-1], interrupted=known[-1].interrupted or aftermath.interrupted)
 
 
@@ -188,16 +189,16 @@ def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[s
         yield from _shown(_discarded(result))
         return
     repeats = kind_of_test(result.test).repeatable and bool(result.found_by)
-    others = SecondFailures()
+    investigation = Investigation(Allowance(wall_seconds=SECONDS))
     try:
-        kept = _kept(_smaller(result, others) if repeats and not _hypothesis() else result, runs)
+        kept = _kept(_smaller(result, investigation) if repeats and not _hypothesis() else result, runs, investigation)
     except RunDirectoryError as error:
         yield from (*_shown(result), "", f"The run could not be kept: {error}", *_again(result))
         return
     if kept.interrupted:
         raise KeyboardInterrupt
     yield from (*_shown(kept), "")
-    for other in others.beside(replace(result, directory=kept.directory)):
+    for other in investigation.other_failures(result, kept.directory):
         lines = second_failure_lines(other.record.sentence, other.record.command, other.record.warnings)
         yield from (line.text for line in lines)
     if not repeats:
@@ -226,13 +227,22 @@ def _hypothesis() -> bool:
     return hypothesis is not None and bool(hypothesis.currently_in_test_context())
 
 
-def _kept(result: RunResult, runs: Path) -> RunResult:
+def _kept(result: RunResult, runs: Path, investigation: Investigation) -> RunResult:
     """The same run in a run directory. Raises RunDirectoryError if that cannot be written."""
     if result.directory is not None:
         return result
     test = result.test
     where = place(runs, CAMPAIGN, test)
-    return keep(result, where, replay_command(where))
+    if kind_of_test(test).repeatable and result.grade != "unknown":
+        recording = Recording(result.plan, replay_command(where))
+        saved = investigation.save(result, lambda: run(test, where, recording=recording))
+        if not isinstance(saved, NotSaved):
+            return saved
+        result = replace(result, interrupted=saved.interrupted)
+    stored = store(result, where)
+    if stored.directory is None:
+        raise RunDirectoryError(stored.unwritten[-1])
+    return stored
 
 
 def _shown(result: RunResult) -> Iterator[str]:
@@ -245,11 +255,11 @@ def _shown(result: RunResult) -> Iterator[str]:
     yield from lines
 
 
-def _smaller(result: RunResult, others: SecondFailures) -> RunResult:
+def _smaller(result: RunResult, investigation: Investigation) -> RunResult:
     """The smallest case that can be had in time: itself if there is none, or somebody chose its operations."""
     if result.test.requests:
         return result
-    shrunk = shrink(result, allowance=Allowance(wall_seconds=SECONDS), see=others.see)
+    shrunk = shrink(result, investigation)
     if shrunk.interrupted:
         raise KeyboardInterrupt
     return result if shrunk.result is None else shrunk.result
