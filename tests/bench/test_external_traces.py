@@ -187,9 +187,10 @@ def test_a_server_that_is_not_ready_after_the_heal_has_key_events() -> None:
     run = missed("n1", "n2")
     run.fault("kill", "n1", 1000, 2000)
     run.fault("kill", "n2", 3000, 4000)
+    run.calls.append(synced("log"))
     crash = Crash(node="", server="n1", sentence="n1 was not ready within 5 s", time=9000 * MS)
     steps = run.rows(grade="crashed", crashes=(crash,))
-    assert steps == ["kill n1", "restart n1", f"crash {crash.sentence}"]
+    assert steps == ["sync log (takes 1 ms)", "kill n1", "restart n1", f"crash {crash.sentence}"]
 
 
 def test_a_fault_after_the_failure_is_not_needed() -> None:

@@ -104,7 +104,8 @@ def start_event(fault: InjectedFault) -> Event:
     family = "power failure" if fault.family == "power" else fault.family
     text = fault_text(family, fault.detail or " ".join(fault.targets))
     if fault.family == "stall":
-        text = f"thread suspended {fault.place.words}" if fault.place else "thread suspended"
+        location = fault.place.words.partition(";")[0] if fault.place else ""  # The rest is about later events.
+        text = f"thread suspended {location}".strip()
     return _event(fault, fault.start, text, fault.targets, dict(_details(fault)))
 
 

@@ -74,9 +74,22 @@ def _counterexample(observed: Observed, evidence: Evidence, involved: Collection
     for operation in operations:
         yield refs.outcome(operation), Key("counterexample", ESSENTIAL if operation in operations[-3:] else IMPORTANT)
     yield from faults_and_failovers(observed, operations, involved)
+    yield from _pending_during_stalls(observed, operations[-1])
+    for operation in operations[-2:]:
+        yield from _logged_during(observed, operation)
 
-    # A read that fills a cache too late returns a valid result itself, so no counterexample contains it.
-    on_key = [each for each in observed.operations.values() if each.key == operations[-1].key]
+
+def _logged_during(observed: Observed, operation: Operation) -> Selected:
+    """The server's last lines before its response. They may show an election that the role polling has missed."""
+    own = (line for line in observed.servers.logs if line.server == observed.server_of(operation))
+    during = [line for line in own if operation.invoked <= line.time <= refs.outcome(operation).time]
+    for line, rank in zip(reversed(during), (RELEVANT, CONTEXT), strict=False):
+        yield refs.log(line), Key("logged during the operation", rank)
+
+
+def _pending_during_stalls(observed: Observed, culprit: Operation) -> Selected:
+    """A read that fills a cache too late returns a valid result itself, so no counterexample contains it."""
+    on_key = [each for each in observed.operations.values() if each.key == culprit.key]
     for stall in observed.faults:
         if stall.family == "stall" and stall.is_blamed and stall.stop and stall.start <= observed.failed_at:
             halfway = (stall.start + stall.stop) // 2
@@ -106,7 +119,10 @@ def _unserved_requests(observed: Observed, since: int) -> Selected:
 def _before_crash(observed: Observed, crash: Crash) -> Selected:
     server = crash.node or crash.server
     faults = [each for each in active(observed.faults, 0, crash.time) if server in each.targets]
-    yield from _last_faults([each for each in faults if each.family in KILLS])
+    kills = [each for each in faults if each.family in KILLS]
+    yield from _last_faults(kills)
+    if kills:
+        yield from _calls_around(observed, kills[-1], server)
     for line in [each for each in observed.servers.logs if each.server == server and each.time <= crash.time][-3:]:
         yield refs.log(line), Key("last output", CONTEXT)
     yield from _last_requests(observed, server, crash.time, since=(faults[-1].stop or 0) if faults else 0)
@@ -139,15 +155,20 @@ def _required_faults(observed: Observed, until: int) -> Selected:
     for fault in (each for each in faults if each.is_blamed):
         yield fault.ref, Key("race location" if fault.family == "stall" else "crash point", ESSENTIAL)
         if fault.family in KILLS and fault.place:
-            own = [call for call in observed.traffic.file_calls if call.server == fault.place.server]
-            before = [call for call in own if call.time <= fault.start]
-            for call, rank in zip(reversed(before), (IMPORTANT, IMPORTANT, RELEVANT, CONTEXT), strict=False):
-                yield refs.file_call(call), Key("last calls before the crash point", rank)
-            for call in own[len(before) :][:3]:
-                yield refs.file_call(call), Key("first calls after the restart", CONTEXT)
+            yield from _calls_around(observed, fault, fault.place.server)
     if observed.is_minimal or observed.is_scripted:
         key = Key("required fault", IMPORTANT) if observed.is_minimal else Key("earlier fault", RELEVANT)
         yield from ((fault.ref, key) for fault in faults[-MOST_EARLIER_FAULTS:])
+
+
+def _calls_around(observed: Observed, kill: InjectedFault, server: str) -> Selected:
+    """The file system calls that a kill cut short, and the start of the recovery."""
+    calls = [call for call in observed.traffic.file_calls if call.server == server]
+    before = [call for call in calls if call.time <= kill.start]
+    for call, rank in zip(reversed(before), (IMPORTANT, IMPORTANT, RELEVANT, CONTEXT), strict=False):
+        yield refs.file_call(call), Key("last calls before the kill", rank)
+    for call in calls[len(before) :][:3]:
+        yield refs.file_call(call), Key("first calls after the restart", CONTEXT)
 
 
 def _recoveries(observed: Observed, faults: dict[InjectedFault, Key], until: int) -> Selected:

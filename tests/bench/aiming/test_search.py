@@ -21,6 +21,7 @@ from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.driving.preparation import prepare
 from splitbrain.bench.inquiry import snapshot
+from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import SECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]
@@ -104,14 +105,16 @@ def test_the_command_names_the_place_and_shrinks_to_that_kill(tmp_path, monkeypa
     place = "n1 was killed after it removed `log`, and before it renamed `new` to `snapshot`"
     printed = capsys.readouterr().out
     assert place in printed
-    assert f". {place.replace('was', 'is')}" in printed
-    assert "the failure needs the fault at that place" in printed
+    trace = read_trace(Path("runs/latest"))
+    field = trace.conclusions.fields[0]
+    assert (field.label, field.value) == ("Crash point", place)
+    removal, rename = [each.files[0] for each in trace.key_events if each.files and each.id < field.event][-2:]
+    assert (removal.call, removal.interrupted, rename.call, rename.interrupted) == ("remove", False, "rename", True)
     (tried,) = json.loads(Path("runs/sites.json").read_text())["tried"].values()
     assert "write1 new > remove log" in tried
     assert "remove log > rename new to snapshot" not in tried, "the next search must begin there"
     command(["explain"])
-    events = capsys.readouterr().out.partition("The events that bear on it")[2]
-    assert re.search(r"n1 removes `log`\n.* just before it renames `new` .*\n.* n1 is killed\n", events)
+    assert re.search(r"(?s)remove log\n.*interrupted rename new → snapshot\n.*kill n1\n", capsys.readouterr().out)
 
     assert command(["shrink", "--emit-test", "test_found.py"]) == 1
     assert place in capsys.readouterr().out

@@ -18,6 +18,7 @@ from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.cli.recorded_runs import recorded_here
 from splitbrain.reports.failure import cause
 from splitbrain.reports.sites import RunSites
+from splitbrain.reports.trace.storage import read_trace
 
 SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s"}
 
@@ -48,10 +49,10 @@ class TestSimulated:
         assert (result.grade, result.record.sentence) == ("invalid", "check all_done failed: job 103 is not done")
         assert cause(result) == "all_done"
         assert any(each.startswith("all_done was tried for 40 s") for each in result.record.warnings)
-        assert result.record.story is not None
-        asked, *others = (each.text for each in result.record.story.sentences)
-        assert asked.endswith("requests submit 103: done")
-        assert others == ["worker1 logs: skips job 103", "The check all_done fails: job 103 is not done"]
+        invoked, completed, logged, failed = read_trace(result.directory).key_events
+        assert result.history.operations[invoked.operation].input == 103
+        assert (completed.cause, failed.kind) == (invoked.id, "violation")
+        assert (logged.node, logged.text) == ("worker1", "skips job 103")
 
     def test_a_slow_final_request_keeps_its_time_in_a_shrunk_test(self) -> None:
         assert run("applications:slow", world="simulated", seed=1, requests=[Request("wait")]).found_by == ("judge",)

@@ -18,6 +18,7 @@ from splitbrain.bench.worlds.tracer.disk import TracedDisk
 from splitbrain.bench.worlds.tracer.file_calls import FileCalls
 from splitbrain.bench.worlds.tracer.machine import Machine
 from splitbrain.bench.worlds.tracer.simulation import Simulation
+from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]
@@ -103,10 +104,10 @@ def test_answers_that_wait_behind_a_cut_are_lost_with_the_power(family: Any, arr
     assert {each.outcome == "ok" for each in waiting} == {arrives}
 
 
-def test_the_story_of_a_database_names_the_files_that_lost_changes(tmp_path: Path) -> None:
+def test_the_trace_of_a_database_names_the_files_that_lost_changes(tmp_path: Path) -> None:
     schedule = faults("power", [("complete", "write")] * 3, SECOND * 2 // 3)
-    story = database("forgiving", schedule, directory=tmp_path / "run").record.story
-    assert "n1 loses power, and the disk loses unsynced changes of n1/" in "\n".join(story.lines())
+    trace = read_trace(database("forgiving", schedule, directory=tmp_path / "run").directory)
+    assert any(label.startswith("lost in n1/") for each in trace.key_events for label in each.details)
 
 
 def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Path) -> None:
@@ -131,12 +132,12 @@ def test_the_calls_on_files_have_their_bytes_and_the_ends_of_syncs(tmp_path: Pat
 def test_the_events_say_when_the_power_fails_and_leave_out_faults_that_hit_nobody(tmp_path: Path) -> None:
     power = Fault(family="power", on="n1", at="1s", delay="300ms", lasts="1s")
     while_down = Fault(family="pause", on="n1", at="1500ms", lasts="100ms")
-    story = database("forgiving", [power, while_down], keys=5, directory=tmp_path / "run").record.story
-    events = [each for each in story.events if each.kind == "fault"]
-    assert [((each.time - events[0].time) // MILLISECOND, each.text.partition(",")[0]) for each in events] == [
-        (0, "The disk stalls before a power failure: n1"),
-        (300, "n1 loses power"),
-        (1000, "The fault ends: power n1"),
+    trace = read_trace(database("forgiving", [power, while_down], keys=5, directory=tmp_path / "run").directory)
+    events = [each for each in trace.events if each.fault is not None]
+    assert [((each.time - events[0].time) // MILLISECOND, each.text.partition(" (")[0]) for each in events] == [
+        (0, "disk stall n1"),
+        (300, "power failure n1"),
+        (1000, "restart n1"),
     ]
 
 
@@ -164,9 +165,9 @@ def test_a_repeat_keeps_the_files_of_servers_that_the_first_run_did_not_keep(tmp
         assert (directory / "data" / "n1" / "registers.json").is_file() == keep_data
 
 
-def test_the_story_of_a_maelstrom_program_names_them_too(tmp_path: Path) -> None:
-    story = store("no-sync-of-name", directory=tmp_path / "run").record.story
-    assert "n0 is killed, and the disk loses unsynced changes of n0/" in "\n".join(story.lines())
+def test_the_trace_of_a_maelstrom_program_names_them_too(tmp_path: Path) -> None:
+    trace = read_trace(store("no-sync-of-name", directory=tmp_path / "run").directory)
+    assert any("unsynced changes of n0/" in each.text for each in trace.key_events)
 
 
 def test_a_kill_falls_between_the_answer_of_a_database_and_its_write() -> None:
