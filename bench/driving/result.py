@@ -17,7 +17,7 @@ from splitbrain.reports.stalls import stall_before_crash
 from splitbrain.systems.system import Deployment, System
 
 from ..definition.test import Test
-from ..judging.caveats import caveats_of
+from ..judging.caveats import caveats_of, extent_of
 from ..judging.grades import Observed, beyond, grade_of
 from ..judging.live_check import Watch
 from ..judging.measurement import Measurement
@@ -153,7 +153,7 @@ def _passed(sentence: str, measured: Measurement, judged: Verdicts) -> str:
             succeeded = (
                 f"{verdict.judged:,} of them succeeded, and {tested.succeeded - verdict.judged:,} of other kinds"
             )
-    parts = (sentence, succeeded, tested.phrase, families, caveats_of(measured))
+    parts = (sentence, succeeded, tested.phrase, families, extent_of(measured), caveats_of(measured))
     return "; ".join(filter(None, parts))
 
 
