@@ -17,7 +17,7 @@ from jinja2.bccache import Bucket
 from markupsafe import Markup
 
 from .summary import TONES
-from .words import answer, clipped, counted, duration, error_of, keyed_request, plain
+from .words import clipped, counted, duration, either, plain
 
 HERE: Final = Path(__file__).parent
 
@@ -34,8 +34,6 @@ def render_template(
 
     `styles` are files in `static/`, and `script` is source text. The defaults are for the pages that list runs.
     """
-    if template == "report.html" and script is None:
-        styles, script = ("chronicle.css", "linearization.css"), _static("page.js") + _static("chronicle.js")
     css = "".join(map(_static, ("page.css", *styles)))
     if script is None:
         script = _static("lists.js") + (_static("live.js") if served else "")
@@ -74,22 +72,10 @@ def _environment() -> Environment:
         lstrip_blocks=True,
         finalize=_printable,
     )
-    made.filters.update(answer=answer, clipped=clipped, counted=counted, duration=duration, request=keyed_request)
+    made.filters.update(clipped=clipped, counted=counted, duration=duration, either=either)
     made.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
-    made.filters.update(with_answer=_with_answer, with_code=_with_code, error=error_of)
+    made.filters.update(with_code=_with_code)
     return made
-
-
-def _with_answer(text: str, answered: str | None) -> Markup:
-    """The sentence with the wrong answer in red, if the sentence gives it."""
-    text = plain(text, 2_000)
-    before = r"\b(?:answers|was answered|result:|(?:read|got)(?: \S+ =)?)"
-    found = re.search(rf"{before} ({re.escape(answered)})(?!\w|\.\d)", text) if answered else None
-    if found is None:
-        return _with_code(text)
-    return Markup('{}<b class="bad">{}</b>{}').format(
-        _with_code(text[: found.start(1)]), found[1], text[found.end(1) :]
-    )
 
 
 def _with_code(text: str) -> Markup:

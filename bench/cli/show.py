@@ -7,10 +7,13 @@ from pathlib import Path
 
 import click
 
-from splitbrain.errors import RunDirectoryError
+from splitbrain.errors import RunDirectoryError, UsageError
 from splitbrain.reports.summary import Line
+from splitbrain.reports.viewer.redaction import redacted_page
+from splitbrain.support import output_file
 
 from ..campaign.running.store import PAGE
+from ..directories.directory import explained
 from ..directories.names import CAMPAIGN, REPORT
 from ..driving.replay_command import replay_command
 from .chosen_run import choose_run
@@ -19,16 +22,33 @@ from .help import Command
 from .terminal import show
 
 
-@click.command(cls=Command, examples=("splitbrain show", "splitbrain show c8dfa8", "splitbrain show runs/nightly"))
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain show",
+        "splitbrain show c8dfa8",
+        "splitbrain show runs/nightly",
+        "splitbrain show --redacted shared.html",
+    ),
+)
 @click.argument("recorded", metavar="[RUN]", required=False)
+@click.option(
+    "--redacted",
+    metavar="FILE",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Write a copy of the run's report without source code and state to this file, and open that.",
+)
 @runs_dir
-def command(recorded: str | None, runs_dir: Path) -> None:
+def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None:
     """Open the report of RUN in a browser.
 
     RUN is a run directory, a run id or a prefix of one, `latest`, or a campaign directory. The default is the latest
     failure. Set BROWSER to choose the browser.
     """
-    url = _page(recorded, runs_dir).resolve().as_uri()
+    page = _page(recorded, runs_dir)
+    if redacted:
+        _write_redacted(page, redacted)
+    url = (redacted or page).resolve().as_uri()
     show([Line(f"Report: {url}")])
     if not (_has_display() and webbrowser.open(url)):
         click.echo("note: no browser was found: open the report yourself, or run `splitbrain serve`", err=True)
@@ -44,6 +64,18 @@ def _page(name: str | None, runs: Path) -> Path:
     if not (directory / REPORT).exists():
         raise RunDirectoryError(f"{directory}: the run has no report: `{replay_command(directory)}` writes a new one")
     return directory / REPORT
+
+
+def _write_redacted(page: Path, target: Path) -> None:
+    if page.name != REPORT:
+        raise UsageError(f"{page.parent} is a campaign: pass one of its runs with --redacted")
+    try:
+        text = redacted_page(page.read_text("utf-8"))
+    except (OSError, ValueError):
+        advice = f"`{replay_command(page.parent)}` writes a new one"
+        raise RunDirectoryError(f"{page}: the report is damaged, or from an earlier release: {advice}") from None
+    with explained(target):
+        output_file.write(target, [text.encode()])
 
 
 def _has_display() -> bool:

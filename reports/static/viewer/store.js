@@ -1,0 +1,153 @@
+// The state of the viewer for one run, and the actions that change it. Views subscribe to the parts that they show.
+
+import { filtered } from "./filter.js";
+import { bisect } from "./lists.js";
+
+/** @import { Run } from "./run.js" */
+/** @import { Filter, Range, Selection, TraceEvent, View } from "./types.js" */
+
+export class Store {
+  /** @type {{ parts: (keyof View)[], draw: () => void }[]} */
+  #subscribers = [];
+
+  /** @param {Run} run @param {string} tab */
+  constructor(run, tab) {
+    const level = run.events.some((event) => event.key) ? "key" : "all";
+    const filter = { level, search: "", node: "", type: "" };
+    const event = openingEvent(run);
+    this.run = run;
+    /** @type {View} */
+    this.view = {
+      tab,
+      panel: run.data.is_stuck || run.functions.length === 0 ? "state" : "source",
+      selection: { time: run.data.span[0] },
+      filter,
+      rows: filtered(run, filter),
+    };
+    this.select(event);
+    this.initial = this.view;
+  }
+
+  /**
+   * Calls `draw` now, and whenever one of the parts changes.
+   * @param {(keyof View)[]} parts
+   * @param {() => void} draw
+   */
+  subscribe(parts, draw) {
+    this.#subscribers.push({ parts, draw });
+    draw();
+  }
+
+  /** @param {Partial<View>} changes */
+  update(changes) {
+    const before = this.view;
+    this.view = { ...before, ...changes };
+    for (const { parts, draw } of this.#subscribers) {
+      if (parts.some((part) => before[part] !== this.view[part])) draw();
+    }
+  }
+
+  /**
+   * Selects an event, and adds its row to the table if it is hidden.
+   * @param {TraceEvent | undefined} event
+   * @param {Partial<Selection>} item The operation or log line for which the event stands.
+   */
+  select(event, item = {}) {
+    if (!event) return;
+    const selection = { event, time: event.time, operation: event.operation, ...item };
+    this.update({ selection, location: undefined, rows: this.#rowsWith([event]) });
+  }
+
+  /** @param {number} index */
+  selectOperation(index) {
+    const operation = this.run.operations.get(index);
+    const events = this.run.eventsByOperation.get(index);
+    if (events) {
+      this.select(events.find((event) => event.kind === "complete") ?? events[0]);
+    } else if (operation) {
+      const time = operation.end ?? operation.start;
+      this.select(this.run.eventAt(time), { time, operation: index });
+    }
+  }
+
+  /** @param {number} index */
+  selectLog(index) {
+    const line = this.run.data.logs[index];
+    if (!line) return;
+    const { server, time, text } = line;
+    const logged = this.run.events.filter((event) => event.time === time && event.node === server);
+    const event = logged.find((event) => event.text === text) ?? logged.at(-1) ?? this.run.eventAt(time);
+    this.select(event, { time, log: index, operation: undefined });
+  }
+
+  /**
+   * Moves the selection by a number of rows.
+   * @param {number} distance
+   */
+  step(distance) {
+    const { rows, selection } = this.view;
+    const position = this.rowOf(selection.event);
+    const isBetweenRows = rows[position] !== selection.event;
+    const target = position + distance - (isBetweenRows && distance > 0 ? 1 : 0);
+    this.select(rows[Math.max(0, Math.min(rows.length - 1, target))]);
+  }
+
+  /**
+   * The position of an event in the table, or that of the next row.
+   * @param {TraceEvent | undefined} event
+   */
+  rowOf(event) {
+    return bisect(this.view.rows, (row) => row.index < (event?.index ?? 0));
+  }
+
+  /**
+   * The hidden events before a row of the table, or after the last one.
+   * @param {number} position
+   */
+  gapBefore(position) {
+    const { rows } = this.view;
+    return this.run.events.slice((rows[position - 1]?.index ?? -1) + 1, rows[position]?.index);
+  }
+
+  /** @param {number} position */
+  expand(position) {
+    this.update({ rows: this.#rowsWith(this.gapBefore(position)) });
+  }
+
+  /** @param {Partial<Filter>} changes */
+  setFilter(changes) {
+    const filter = { ...this.view.filter, ...changes };
+    this.update({ filter, rows: filtered(this.run, filter, this.view.range) });
+  }
+
+  /** @param {Range | undefined} range */
+  zoom(range) {
+    this.update({ range, rows: filtered(this.run, this.view.filter, range) });
+  }
+
+  /** Removes the filters and the zoom, and closes the gaps. The selection stays. */
+  reset() {
+    this.update({ range: undefined });
+    this.setFilter({ search: "", node: "", type: "", line: undefined });
+    this.select(this.view.selection.event, this.view.selection);
+  }
+
+  /** @param {TraceEvent[]} events */
+  #rowsWith(events) {
+    const { rows } = this.view;
+    const hidden = events.filter((event) => rows[this.rowOf(event)] !== event);
+    return hidden.length > 0 ? rows.concat(hidden).sort((a, b) => a.index - b.index) : rows;
+  }
+}
+
+/**
+ * The failure, or the server's handler that led to it, so that the report opens with source code.
+ * @param {Run} run
+ */
+function openingEvent(run) {
+  if (run.data.is_stuck) return run.failure ?? run.events.at(-1);
+  for (let event = run.failure; event; event = run.event(event.cause)) {
+    if (event.code && run.servers.includes(event.node ?? "")) return event;
+  }
+  return run.failure ?? run.events.at(0);
+}

@@ -1,0 +1,104 @@
+// Switches between the tabs, and connects those that Python has rendered to the selection.
+
+import { element, fill, find, findAll, link, soft } from "./dom.js";
+import { mountWatch } from "./field-panel.js";
+import { mountInspector } from "./inspector.js";
+import { mountHistory, mountLogs } from "./records.js";
+import { EventTable } from "./table.js";
+import { mountToolbar } from "./toolbar.js";
+
+/** @import { Store } from "./store.js" */
+
+/** @param {HTMLElement} root @param {Store} store */
+export function mountTabs(root, store) {
+  /** A tab is built when it is first opened. */
+  const unbuilt = new Map([
+    ["trace", mountTrace],
+    ["history", mountHistory],
+    ["logs", mountLogs],
+    ["metrics", mountMetrics],
+  ]);
+  const tabs = findAll(root, ".tab");
+  const buttons = tabs.map((tab) => {
+    const click = () => store.update({ tab: tab.dataset.tab });
+    return element("button", { role: "tab", click }, tab.ariaLabel ?? "");
+  });
+  fill(find(root, ".tabs"), buttons);
+
+  store.subscribe(["tab"], () => {
+    const name = store.view.tab;
+    const open = tabs.find((tab) => tab.dataset.tab === name);
+    if (!open) return store.update({ tab: store.initial.tab });
+    root.dataset.tab = name;
+    tabs.forEach((tab, position) => {
+      tab.classList.toggle("active", tab === open);
+      buttons[position].ariaSelected = String(tab === open);
+    });
+    unbuilt.get(name)?.(open, store);
+    unbuilt.delete(name);
+  });
+  connectLinks(root, store);
+  mountWatch(find(root, ".watch"), store);
+  mountSelection(find(root, ".selection"), store);
+}
+
+/** @param {HTMLElement} tab @param {Store} store */
+function mountTrace(tab, store) {
+  mountToolbar(find(tab, ".toolbar"), store);
+  mountInspector(find(tab, ".inspector"), store);
+  new EventTable(find(tab, ".event-table"), store);
+}
+
+/** @param {HTMLElement} tab @param {Store} store */
+function mountMetrics(tab, store) {
+  const [start, end] = [Number(tab.dataset.start), Number(tab.dataset.end)];
+  for (const plot of findAll(tab, ".plot")) {
+    plot.append(element("div.cursor"));
+    plot.addEventListener("click", (event) => {
+      const { left, width } = plot.getBoundingClientRect();
+      store.select(store.run.eventAt(start + ((event.clientX - left) / width) * (end - start)));
+    });
+  }
+  store.subscribe(["selection"], () => {
+    tab.style.setProperty("--at", `${(100 * (store.view.selection.time - start)) / (end - start)}%`);
+  });
+}
+
+/**
+ * Elements with `data-operation` or `data-event` select it.
+ * @param {HTMLElement} root
+ * @param {Store} store
+ */
+function connectLinks(root, store) {
+  const operations = findAll(root, "[data-operation]");
+  for (const target of operations) {
+    const select = () => store.selectOperation(Number(target.dataset.operation));
+    target.addEventListener("click", select);
+    target.addEventListener("keydown", ({ key }) => key === "Enter" && select());
+    target.addEventListener("dblclick", () => store.update({ tab: "trace" }));
+  }
+  for (const target of findAll(root, "[data-event]")) {
+    target.addEventListener("click", () => {
+      store.update({ tab: "trace" });
+      store.select(store.run.event(Number(target.dataset.event)));
+    });
+  }
+  store.subscribe(["selection"], () => {
+    const selected = String(store.view.selection.operation);
+    for (const target of operations) target.classList.toggle("selected", target.dataset.operation === selected);
+  });
+}
+
+/**
+ * Names the selected event in the footer of the other tabs.
+ * @param {HTMLElement} bar
+ * @param {Store} store
+ */
+function mountSelection(bar, store) {
+  store.subscribe(["selection"], () => {
+    const { event } = store.view.selection;
+    if (!event) return;
+    const show = link("Show in the trace", () => store.update({ tab: "trace" }));
+    fill(bar, show, soft(store.run.clock.text(event.time)), soft(event.place), element("span", {}, event.label));
+  });
+}

@@ -1,0 +1,173 @@
+"""The data that a report embeds for each run. `static/viewer/types.d.ts` declares the same types for the front end."""
+
+import gzip
+import zlib
+from base64 import b64decode, b64encode
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from splitbrain.checkers.verdict import Evidence
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.family import STOPS
+
+from ..clients import client_names
+from ..faults import spans
+from ..judged_run import JudgedRun
+from ..server_record import LogLine
+from ..times import format_of
+from ..trace.history_events import response_text
+from ..trace.rows import Row, row_of
+from ..trace.schema import Event, Trace
+from ..words import clipped, error_of, keyed_request, plain
+
+MOST_OPERATIONS: Final = 1_000
+MOST_LOG_LINES: Final = 2_000
+LONGEST_LOG_LINE: Final = 1_000
+
+
+class OperationRow(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+    index: int
+    client: str
+    server: str
+    request: str
+    response: str
+    outcome: str
+    error: str
+    start: int
+    end: int | None
+
+
+class Interval(msgspec.Struct, frozen=True):
+    """A fault, whose `name` is its family, or the status of one server: `leader`, another `role`, or `stopped`."""
+
+    name: str
+    text: str
+    nodes: tuple[str, ...]
+    start: int
+    end: int
+
+
+class RunData(msgspec.Struct, frozen=True, kw_only=True):
+    """Times are nanoseconds on the clock of the history."""
+
+    trace: Trace
+    """Without its events, which are in `rows`: a row compresses well beside its event."""
+    rows: list[tuple[Event, Row]]
+    span: tuple[int, int]
+    origin: int
+    time_labels: list[tuple[int, str]] | None
+    """The text of each time, if a history file has dates or plain numbers."""
+    operations: list[OperationRow]
+    operations_span: tuple[int, int]
+    """The part of the run of which every operation is included."""
+    counterexample: list[int]
+    culprit: int | None
+    is_stuck: bool
+    roles: list[Interval]
+    faults: list[Interval]
+    logs: list[LogLine]
+    is_redacted: bool = False
+
+
+def run_data(run: JudgedRun, trace: Trace, counterexample: Evidence | None) -> RunData:
+    """Of a long run, only the operations and log lines around the failure are included."""
+    record, history = run.record, run.history
+    clock = format_of(history, record.started_at)
+    times = [record.started_at, record.ended_at, *(event.time for event in trace.events)]
+    start, end = min(times), max(times)
+
+    everything = history.operations
+    window = _window(run, [operation.invoked for operation in everything], MOST_OPERATIONS)
+    proof = [operation.index for operation in counterexample.operations[-MOST_OPERATIONS:]] if counterexample else []
+    culprit = run.violation.operation if run.violation else None
+    included = {culprit, *proof, *(operation.index for operation in everything[window])}
+    operations = _operation_rows(run, [operation for operation in everything if operation.index in included])
+    times += (time for row in operations for time in (row.start, row.end) if time is not None)
+
+    faults = list(_faults(run, end))
+    return RunData(
+        trace=replace(trace, events=()),
+        rows=[(event, row_of(event, trace.keys)) for event in trace.events],
+        span=(start, end),
+        origin=clock.origin,
+        time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],
+        operations=operations,
+        operations_span=(
+            everything[window.start].invoked if window.start else start,
+            everything[window.stop].invoked if window.stop < len(everything) else end,
+        ),
+        counterexample=proof,
+        culprit=culprit,
+        is_stuck=run.violation is not None and run.violation.kind == "liveness",
+        roles=list(_roles(run, faults)),
+        faults=faults,
+        logs=_logs(run),
+    )
+
+
+def packed(data: RunData) -> str:
+    """The data as compressed JSON in base64, which has no character with a meaning in HTML."""
+    return b64encode(gzip.compress(msgspec.json.encode(data), compresslevel=6, mtime=0)).decode()
+
+
+def unpacked(text: str) -> RunData:
+    """Raises ValueError if the text is damaged."""
+    try:
+        return msgspec.json.decode(gzip.decompress(b64decode(text)), type=RunData)
+    except (OSError, EOFError, zlib.error, msgspec.DecodeError) as error:
+        raise ValueError(f"damaged run data: {error}") from error
+
+
+def _window(run: JudgedRun, times: Sequence[int], most: int) -> slice:
+    """Up to `most` items, three quarters of them before the failure. A passing run shows its first items."""
+    if run.violation is None:
+        return slice(0, most)
+    failure = len(times) if run.violated_at is None else bisect_right(times, run.violated_at)
+    first = max(0, min(failure - most * 3 // 4, len(times) - most))
+    return slice(first, first + most)
+
+
+def _operation_rows(run: JudgedRun, operations: Sequence[Operation]) -> list[OperationRow]:
+    clients = client_names(run.history.operations, run.history.labels)
+    servers = run.servers.asked if run.servers else {}
+    return [
+        OperationRow(
+            index=operation.index,
+            client=clients[operation.process],
+            server=servers.get(operation.index, ""),
+            request=keyed_request(operation),
+            response=response_text(operation),
+            outcome=operation.outcome,
+            error=error_of(operation) if operation.error else "",
+            start=operation.invoked,
+            end=operation.completed,
+        )
+        for operation in operations
+    ]
+
+
+def _faults(run: JudgedRun, end: int) -> Iterator[Interval]:
+    for fault in spans(run.history.nemesis):
+        text = clipped(fault.detail or ", ".join(fault.targets), 300)
+        yield Interval(plain(fault.family), text, fault.targets, fault.start, end if fault.stop is None else fault.stop)
+
+
+def _roles(run: JudgedRun, faults: Sequence[Interval]) -> Iterator[Interval]:
+    """A later interval covers an earlier one."""
+    for span in run.servers.roles if run.servers else ():
+        name = "leader" if span.role in PRIMARY_ROLES else "role"
+        yield Interval(name, plain(span.role), (span.server,), span.start, span.end)
+    for fault in faults:
+        if fault.name in STOPS:
+            yield from (Interval("stopped", fault.name, (node,), fault.start, fault.end) for node in fault.nodes)
+
+
+def _logs(run: JudgedRun) -> list[LogLine]:
+    lines = sorted((*run.servers.logs, *run.servers.events), key=lambda line: line.time) if run.servers else []
+    window = _window(run, [line.time for line in lines], MOST_LOG_LINES)
+    return [replace(line, text=clipped(line.text, LONGEST_LOG_LINE)) for line in lines[window]]

@@ -1,0 +1,31 @@
+"""Joins the viewer's JavaScript modules into one script, so that a report is one file and needs no build step.
+
+The modules may use only `import { a, b } from "./name.js"`, and `export` before a function, a class or a constant.
+"""
+
+import re
+from functools import cache
+from graphlib import TopologicalSorter
+from pathlib import Path
+from typing import Final
+
+MODULES: Final = Path(__file__).parents[1] / "static" / "viewer"
+
+_IMPORT: Final = re.compile(r'\nimport (\{[^}]*\}) from "\./([\w.-]+)";')
+_EXPORT: Final = re.compile(r"\nexport (?:async function|function|class|const) (\w+)")
+_JSDOC: Final = re.compile(r"/\*\*\s.*?\*/\s*", re.DOTALL)
+
+
+@cache
+def viewer_script() -> str:
+    """Each module runs in its own scope, after the modules that it imports."""
+    sources = {path.name: path.read_text("utf-8") for path in sorted(MODULES.glob("*.js"))}
+    imports = {name: [module for _, module in _IMPORT.findall(source)] for name, source in sources.items()}
+    scopes = (_scope(name, sources[name]) for name in TopologicalSorter(imports).static_order())
+    return '"use strict";\nconst modules = {};\n' + "".join(scopes)
+
+
+def _scope(name: str, source: str) -> str:
+    exports = ", ".join(_EXPORT.findall(source))
+    body = _IMPORT.sub(r'\nconst \1 = modules["\2"];', source).replace("\nexport ", "\n")
+    return f'modules["{name}"] = (() => {{\n{_JSDOC.sub("", body)}return {{ {exports} }};\n}})();\n'
