@@ -26,6 +26,7 @@ from ..trace.schema import Event, Trace
 from ..words import clipped, error_of, keyed_request, plain
 
 MOST_OPERATIONS: Final = 1_000
+MOST_UNRESOLVED: Final = 200
 MOST_LOG_LINES: Final = 2_000
 LONGEST_LOG_LINE: Final = 1_000
 
@@ -85,7 +86,8 @@ def run_data(run: JudgedRun, trace: Trace, counterexample: Evidence | None) -> R
     window = _window(run, [operation.invoked for operation in everything], MOST_OPERATIONS)
     proof = [operation.index for operation in counterexample.operations[-MOST_OPERATIONS:]] if counterexample else []
     culprit = run.violation.operation if run.violation else None
-    included = {culprit, *proof, *(operation.index for operation in everything[window])}
+    unresolved = _unresolved(everything[: window.start], counterexample)
+    included = {culprit, *proof, *(operation.index for operation in (*unresolved, *everything[window]))}
     operations = _operation_rows(run, [operation for operation in everything if operation.index in included])
     times += (time for row in operations for time in (row.start, row.end) if time is not None)
 
@@ -130,6 +132,12 @@ def _window(run: JudgedRun, times: Sequence[int], most: int) -> slice:
     failure = len(times) if run.violated_at is None else bisect_right(times, run.violated_at)
     first = max(0, min(failure - most * 3 // 4, len(times) - most))
     return slice(first, first + most)
+
+
+def _unresolved(earlier: Sequence[Operation], counterexample: Evidence | None) -> list[Operation]:
+    """Earlier operations on the counterexample's keys that got no response, so they may still take effect."""
+    keys = {operation.key for operation in counterexample.operations} if counterexample else set()
+    return [each for each in earlier if each.outcome == "info" and each.key in keys][-MOST_UNRESOLVED:]
 
 
 def _operation_rows(run: JudgedRun, operations: Sequence[Operation]) -> list[OperationRow]:

@@ -1,125 +1,105 @@
-"""The pages in a browser: the picture is on the first screen and can be read, in every way in which a page is used."""
+"""The reports of real runs and of plain histories in a browser, and the parts that need no JavaScript."""
 
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
+from report_viewer import NARROW, WIDE, Viewer, report_viewer
 from samples.handmade import MS, Step, build, judge, record
 
-from splitbrain import check, linearizable
+from splitbrain import check, linearizable, run
+from splitbrain.bench.cli import main
 from splitbrain.histories.event import NemesisEvent
+from splitbrain.histories.history import History
 from splitbrain.reports.page import render, render_check
+from splitbrain.reports.trace.state import state_after
+from splitbrain.reports.trace.storage import read_trace
 
+pytestmark = pytest.mark.slow
+
+RELEASED = Path(__file__).parents[1] / "released"
 HOSTILE = "</script><img src=x onerror=\"document.title='broken in'\">"
-PROBLEMS = """() => {
-  const texts = 'h1, h3, header p, .step > p, .label > *, .tie span, time, .lanes > b, .cycle text, .command code';
-  const boxes = [...document.querySelectorAll(texts)].filter(each => each.checkVisibility())
-    .map(each => [each.textContent, each.getBoundingClientRect()]);
-  const found = document.documentElement.scrollWidth > innerWidth ? ['scrolls sideways'] : [];
-  boxes.forEach(([text, a], place) => {
-    if (a.left < 0 || a.right > innerWidth) found.push(`cut off: ${text}`);
-    for (const [other, b] of boxes.slice(place + 1))
-      if (a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 1 && b.top < a.bottom - 1)
-        found.push(`overlap: ${text} / ${other}`);
-  });
-  return found;
+STATES = """async ([nodes, id]) => {
+  const run = await modules["run.js"].loadRun(document.querySelector(".run-data").textContent);
+  return Object.fromEntries(nodes.map(node => [node, run.states.after(node, id)]));
 }"""
-LAYOUT = """() => [...document.querySelectorAll('h1, .step, .row, .cause, summary')]
-  .map(each => [each.innerText.replaceAll('Copy', '').trim().split(/\\s+/), each.getBoundingClientRect().toJSON()])"""
-PAPER = "parseInt(getComputedStyle(document.documentElement).backgroundColor.slice(4))"
-UNITS = {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
-WIDE, NARROW = {"width": 1400, "height": 900}, {"width": 400, "height": 900}
-
-
-class Reader:
-    """Two tabs, with and without JavaScript. `troubles` collects console messages, errors and network requests."""
-
-    def __init__(self, browser: Any) -> None:
-        self.page = browser.new_page(viewport=WIDE, offline=True)
-        self.plain = browser.new_page(viewport=WIDE, offline=True, java_script_enabled=False)
-        self.troubles: list[str] = []
-        self.page.on("console", lambda message: self.troubles.append(message.text))
-        self.page.on("pageerror", lambda error: self.troubles.append(str(error)))
-        self.page.on("request", lambda asked: self.troubles.extend(re.findall("^http.*", asked.url)))
-
-    def read(self, path: Path, picture: str = ".picture") -> Any:
-        """Open a page, and assert what must hold for every page."""
-        page = self.page
-        page.set_viewport_size(WIDE)
-        page.goto(path.as_uri())
-        self.plain.goto(path.as_uri())
-        assert page.evaluate(LAYOUT) == self.plain.evaluate(LAYOUT)
-        assert page.evaluate(f"document.querySelector('{picture}').getBoundingClientRect().bottom") <= 900
-        for media, scheme, is_dark in (("screen", "dark", True), ("print", "dark", False), ("screen", "light", False)):
-            page.emulate_media(media=media, color_scheme=scheme)
-            assert (page.evaluate(PAPER) < 128) == is_dark
-            assert page.evaluate(PROBLEMS) == []
-        page.set_viewport_size(NARROW)
-        page.evaluate("document.querySelectorAll('details').forEach(each => each.open = true)")
-        assert page.evaluate(PROBLEMS) == []
-        assert self.troubles == []
-        return page
 
 
 @pytest.fixture(scope="module")
-def reader(browser: Any) -> Iterator[Reader]:
-    made = Reader(browser)
-    yield made
-    made.page.close()
-    made.plain.close()
+def viewer(browser: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Viewer]:
+    with report_viewer(browser, tmp_path_factory.mktemp("pages")) as opened:
+        yield opened
 
 
-@pytest.mark.slow
+@pytest.fixture
+def page(browser: Any) -> Iterator[Any]:
+    """A tab without JavaScript."""
+    with browser.new_page(viewport=WIDE, offline=True, java_script_enabled=False) as tab:
+        yield tab
+
+
 @pytest.mark.parametrize("name", EVERY_SYSTEM)
-def test_the_page_of_each_system(name: str, reader: Reader, tmp_path: Path) -> None:
-    failing_run(name, tmp_path / "run")
-    page = reader.read(tmp_path / "run" / "report.html")
-    assert not re.search(r"\bprocess \d", page.inner_text("body"))
-    assert page.locator(".row.wrong, .picture .cycle").count() == 1
-    if page.locator(".picture .cycle").count():
-        return
-    shown = page.locator("time").all_inner_texts()
-    times = [float(number) * UNITS[unit] for number, unit in map(str.split, filter(None, shown))]
-    assert times == sorted(times)
-    for _ in range(3):
-        page.keyboard.press("Tab")
-        if page.evaluate("document.activeElement.matches('.label button')"):
-            break
-    page.keyboard.press("Enter")
-    assert page.locator(":popover-open").count() == 1
-    page.keyboard.press("Escape")
-    assert page.locator(":popover-open").count() == 0
+def test_the_page_of_each_system_rebuilds_the_recorded_state(name: str, viewer: Viewer, tmp_path: Path) -> None:
+    viewer.open(failing_run(name, tmp_path / "run").report.read_text())
+    trace = read_trace(tmp_path / "run")
+    assert trace is not None
+    assert viewer.press("v") == trace.failure
+    assert not any(name.startswith("process") for name in viewer.texts(".track-name"))
+    window = trace.windows[-1]
+    for event in (window.last, (window.first + window.last) // 2):
+        expected = state_after(trace, event)
+        assert expected
+        assert viewer.page.evaluate(STATES, [list(expected), event]) == expected
+    viewer.tab("State")
+    viewer.assert_every_tab_fits()
 
 
-@pytest.mark.parametrize("quiet", [10, pytest.param(100_000, marks=pytest.mark.slow)])
-def test_a_long_history_with_hostile_values(quiet: int, reader: Reader, tmp_path: Path) -> None:
+def test_a_passing_run_opens_on_its_summary(viewer: Viewer, tmp_path: Path) -> None:
+    viewer.open(run("primary_backup", tmp_path / "run", operations=20, faults="none").report.read_text())
+    assert viewer.texts("[role=tab][aria-selected=true]") == ["Summary"]
+    viewer.assert_every_tab_fits()
+    assert viewer.rows
+
+
+def test_an_empty_history(viewer: Viewer) -> None:
+    viewer.open(render_check("empty", History(), [], ("vacuous", "it is empty")))
+    viewer.page.keyboard.type("/v")
+    assert viewer.texts("[role=tab]") == ["Summary"]
+
+
+@pytest.mark.parametrize("stored", ["0.1/runs/03-primary_backup-invalid", "0.6/runs/01-aimed-invalid"])
+def test_a_run_of_an_earlier_release(stored: str, viewer: Viewer, tmp_path: Path) -> None:
+    assert main.run(["check", str(RELEASED / stored), "--report", str(tmp_path / "page.html")]) == 1
+    viewer.open((tmp_path / "page.html").read_text())
+    viewer.assert_every_tab_fits()
+    assert viewer.find(".event-row.failure").count() == 1
+
+
+def test_a_long_history_with_hostile_values(viewer: Viewer) -> None:
+    quiet = 100_000
     values = [*range(quiet), HOSTILE, "w" * 500]
     steps: list[Step] = [(n % 9, "write", value, None, "ok", 2 * n, 2 * n + 1) for n, value in enumerate(values)]
     history = build([*steps, (0, "read", None, HOSTILE, "ok", 2 * quiet + 5, 2 * quiet + 6)])
-    path = tmp_path / "report.html"
-    path.write_text(render(record(), history, [judge(history, "stale read", range(quiet, quiet + 3))]), "utf-8")
-    assert path.stat().st_size < 200_000
-    page = reader.read(path)
-    assert page.title() == "invalid: primary_backup"
-    assert page.locator(".tie.top, .tie.bottom").count() == 2
-    page.locator("summary").first.press("Enter")
-    assert page.locator("details:not([open])").count() == 1
+    html = render(record(), history, [judge(history, "stale read", range(quiet, quiet + 3))])
+    assert len(html.encode()) < 200_000
+    viewer.open(html)
+    viewer.assert_every_tab_fits()
+    viewer.tab("History")
+    assert "1,000 of 100,003 operations" in viewer.find(".notice").inner_text()
+    assert viewer.find("tr.culprit.selected").count() == 1
+    assert viewer.page.title() == "invalid: primary_backup"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("width", [1280, 390])
-def test_plots_fit_the_window_and_share_one_axis(width: int, reader: Reader) -> None:
+def test_plots_fit_the_window_and_share_one_axis(width: int, page: Any) -> None:
     """A pause lasts from 100 to 150 ms. A stale read of 10 ms is requested as it begins."""
     steps: list[Step] = [(0, "write", 4, None, "ok", 0, 1), (1, "write", 7, None, "ok", 20, 90)]
     pause = [NemesisEvent(what="start", time=100 * MS, fault="pause"), NemesisEvent(what="heal", time=150 * MS)]
     history = build([*steps, (2, "read", None, 4, "ok", 100, 110)], nemesis=pause)
-    page = reader.plain
     page.set_viewport_size({"width": width, "height": 900})
     page.set_content(render(record(), history, [judge(history, "stale read", range(3))]))
-    page.evaluate("document.querySelectorAll('details').forEach(each => each.open = true)")
 
     def box(selector: str) -> Any:
         return page.locator(selector).last.evaluate("each => each.getBoundingClientRect().toJSON()")
@@ -128,38 +108,32 @@ def test_plots_fit_the_window_and_share_one_axis(width: int, reader: Reader) -> 
         found = box(selector)
         return found["x"] + found["width"] / 2, found["y"] + found["height"] / 2
 
-    try:
-        start, stop = middle(".times :text-is('0.100 s')")[0], middle(".times :text-is('0.150 s')")[0]
-        for selector in (".track.fault i", ".plot .shade", *([".chart .fault"] if width == 1280 else [])):
-            assert (box(selector)["left"], box(selector)["right"]) == pytest.approx((start, stop), abs=1.5)
-        assert middle(".plot .ring") == pytest.approx((start, middle(".plot :text-is('10 ms')")[1]), abs=1.5)
-        assert middle(".plot .points") == pytest.approx(middle(".plot .ring"), abs=1.5)
-        assert middle(".plot .violation")[0] == pytest.approx(start + (stop - start) / 5, abs=1.5)
-        assert box(".plot")["right"] <= width
-    finally:
-        page.set_viewport_size(WIDE)
+    start, stop = middle(".times :text-is('0.100 s')")[0], middle(".times :text-is('0.150 s')")[0]
+    for selector in (".track.fault i", ".plot .shade"):
+        assert (box(selector)["left"], box(selector)["right"]) == pytest.approx((start, stop), abs=1.5)
+    assert middle(".plot .ring") == pytest.approx((start, middle(".plot :text-is('10 ms')")[1]), abs=1.5)
+    assert middle(".plot .points") == pytest.approx(middle(".plot .ring"), abs=1.5)
+    assert middle(".plot .violation")[0] == pytest.approx(start + (stop - start) / 5, abs=1.5)
+    assert box(".plot")["right"] <= width
 
 
-@pytest.mark.slow
-def test_transactions_show_their_cycle(reader: Reader, tmp_path: Path) -> None:
+def test_transactions_show_their_cycle(viewer: Viewer) -> None:
     skew = [(("r", seen, ()), ("append", changed, 1)) for seen, changed in ("xy", "yx")]
     history = build([(n, "txn", steps, steps, "ok", n, 9) for n, steps in enumerate(skew)], key=None)
     verdict = check(history)
-    (tmp_path / "report.html").write_text(
-        render_check("skew", history, [verdict], ("invalid", verdict.reason)), "utf-8"
-    )
-    page = reader.read(tmp_path / "report.html", ".picture .cycle")
-    assert page.locator(".chart .edge").count() == 2
-    assert page.locator(".picture .cycle tspan, .chart .kind").all_text_contents() == ["rw"] * 4
+    viewer.open(render_check("skew", history, [verdict], ("invalid", verdict.reason)))
+    assert viewer.find(".chart .edge").count() == 2
+    assert viewer.texts(":is(.cycle tspan, .chart .kind)") == ["rw"] * 4
+    viewer.assert_every_tab_fits()
 
 
-@pytest.mark.slow
-def test_an_order_opens_at_its_wrong_answer_and_shows_states_without_a_script(reader: Reader, tmp_path: Path) -> None:
+def test_an_order_opens_at_its_wrong_answer_and_shows_states_without_a_script(page: Any) -> None:
     values = [*range(80), HOSTILE]
     steps: list[Step] = [(n % 3, "write", value, None, "ok", 2 * n, 2 * n + 1) for n, value in enumerate(values)]
     history = build([*steps, (0, "read", None, 79, "ok", 200, 201)])
-    page = render(record(), history, [check(history, "register")], checkers=[linearizable("register")])
-    (tmp_path / "report.html").write_text(page, "utf-8")
-    assert 0 < reader.read(tmp_path / "report.html").locator(".stuck").bounding_box()["x"] < NARROW["width"]
-    reader.plain.locator(".placed").last.hover(force=True)
-    assert 'State before: 79\nState after: "</script>' in reader.plain.locator("[role=tooltip]:visible").inner_text()
+    page.set_viewport_size(NARROW)
+    page.set_content(render(record(), history, [check(history, "register")], checkers=[linearizable("register")]))
+    assert 0 < page.locator(".stuck").bounding_box()["x"] < NARROW["width"]
+    page.set_viewport_size(WIDE)
+    page.locator(".placed").last.hover(force=True)
+    assert 'State before: 79\nState after: "</script>' in page.locator("[role=tooltip]:visible").inner_text()

@@ -5,6 +5,7 @@ import re
 from html.parser import HTMLParser
 
 import pytest
+from report_data import all_text, runs_in
 from samples.handmade import MS, Step, build, judge, record
 
 from splitbrain.checkers.verdict import Validity, Verdict
@@ -53,7 +54,8 @@ class Structure(HTMLParser):
 
     def handle_data(self, data: str) -> None:
         if self.elements and self.elements[-1] in ("script", "style"):
-            self.scripts.append(data)
+            if self.attributes[-1] != ("type", "text/plain") or not re.fullmatch("[A-Za-z0-9+/=]+", data):
+                self.scripts.append(data)
         else:
             self.words.append(data)
 
@@ -63,7 +65,7 @@ def test_equal_runs_give_equal_bytes() -> None:
 
 
 def test_nothing_depends_on_this_machine() -> None:
-    text = page()
+    text = all_text(page())
     for trace in (__file__.rsplit("/", 3)[0], "/home/", "/tmp/"):
         assert trace not in text
 
@@ -101,7 +103,7 @@ def test_of_many_faults_the_table_lists_the_first() -> None:
     words = " ".join(" ".join(Structure(page(effects=effects)).words).split())
     assert "199 kill" in words
     assert "200 kill" not in words
-    assert "… and 1,000 more faults, which the timeline shows." in words
+    assert "… and 1,000 more faults, which the overview shows." in words
 
 
 HOSTILE = [
@@ -146,28 +148,37 @@ def test_large_integers_keep_every_digit() -> None:
 def test_long_values_are_shortened() -> None:
     text = page([(0, "write", "v" * 100_000, None, "ok", 0, 10), *STEPS[1:]])
     assert "(100,002 characters)" in text
-    assert "v" * 300 not in text
+    assert "v" * 300 not in all_text(text)
 
 
-def test_the_wrong_answer_is_red_in_the_title_and_in_its_step() -> None:
-    text = page()
-    assert '>Process 2 read x = <b class="bad">4</b>, although' in text
-    assert 'the system answers <b class="bad">4</b>.' in text
+def test_the_headline_has_the_anomaly_and_the_response() -> None:
+    assert re.search(r"<h1>Stale read on x\s*<span>got <del>4</del>", page())
 
 
-def test_a_fault_stands_on_the_lane_of_its_server_or_across_all_lanes() -> None:
+def test_a_paused_server_is_stopped_in_its_lane() -> None:
     pause = NemesisEvent(what="start", time=35 * MS, unit=1, fault="pause", targets=("n1",))
-    history = build(STEPS, nemesis=[NEMESIS[0], pause])
-    servers = ServerRecord(names=("n1", "n2"), asked={0: "n1", 1: "n1", 2: "n2"}, roles=(), logs=())
-    text = render(record(), history, [judge(history, "stale read", [0, 1, 2])], servers)
-    rows = re.findall(r'class="row fault( across)?".*?--x:([\d.]+)', text, re.DOTALL)
-    assert rows == [(" across", "50.0"), ("", "70.0")]  # n1 is the fourth of five lanes.
+    (data,) = runs_in(render(record(), build(STEPS, nemesis=[NEMESIS[0], pause]), []))
+    assert [fault.name for fault in data.faults] == ["partition", "pause"]
+    assert [(role.name, role.nodes, role.start) for role in data.roles] == [("stopped", ("n1",), 35 * MS)]
+
+
+def test_a_long_history_keeps_earlier_writes_that_may_still_take_effect() -> None:
+    writes: list[Step] = [(1, "write", n, None, "ok", 2 * n, 2 * n + 1) for n in range(1, 1100)]
+    history = build([(0, "write", 0, None, "info", 0, 1), *writes, (1, "read", None, 1098, "ok", 3000, 3001)])
+    (data,) = runs_in(render(record(), history, [judge(history, "stale read", [1098, 1099, 1100])]))
+    assert [operation.index for operation in data.operations] == [0, *range(101, 1101)]
+
+
+def test_the_page_has_the_command_that_shrinks_the_run() -> None:
+    assert "splitbrain shrink runs/7</code>" in render(record(), build(STEPS), [], run_id="7ef4")
+    text = render(record(command="splitbrain run raft"), build(STEPS), [], run_id="7ef4")
+    assert 'splitbrain shrink <span class="run">7ef4</span></code>' in text
 
 
 def test_bars_of_operations_have_labels() -> None:
     history = build(STEPS, nemesis=NEMESIS)
     text = render(record(), history, [judge(history, "stale read", [0, 1, 2])])
-    labels = re.findall(r'<text class="(?:on \w+|beside)"[^>]*>([^<]*)', text.partition("The whole run")[0])
+    labels = re.findall(r'<text class="(?:on \w+|beside)"[^>]*>([^<]*)', text)
     assert sorted(map(html.unescape, labels)) == sorted(label(each) for each in history.operations[:3])
 
 
@@ -178,8 +189,7 @@ def test_a_valid_run_has_no_evidence() -> None:
         history,
         [Verdict("linearizable", Validity.VALID, "1 key")],
     )
-    assert "Evidence" not in text
-    assert 'class="picture' not in text
+    assert 'data-tab="counterexample"' not in text
 
 
 def test_a_run_without_operations_has_no_timeline() -> None:
@@ -200,11 +210,7 @@ def test_the_servers_of_a_database_are_shown_with_their_roles_and_logs() -> None
     roles = (RoleSpan("n1", "leader", 0, 32 * MS), RoleSpan("n2", "leader", 35 * MS, 45 * MS))
     logs = (LogLine("n2", 35 * MS, "<b>elected"),)
     servers = ServerRecord(names=("n1", "n2"), asked={0: "n1", 1: "n1", 2: "n2"}, roles=roles, logs=logs)
-    words = "".join(Structure(render(record(), history, [judge(history, "stale read", [0, 1, 2])], servers)).words)
-    for expected in (
-        "writes x = 7 at n1 (last seen as leader)",
-        "n2 reports that it is leader",
-        "reads x at n2, which",
-        "<b>elected",
-    ):
-        assert expected in words
+    (data,) = runs_in(render(record(), history, [judge(history, "stale read", [0, 1, 2])], servers))
+    assert [(role.name, role.nodes) for role in data.roles] == [("leader", ("n1",)), ("leader", ("n2",))]
+    assert [operation.server for operation in data.operations[:3]] == ["n1", "n1", "n2"]
+    assert data.logs == list(logs)

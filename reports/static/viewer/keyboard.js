@@ -47,7 +47,10 @@ function traceActions(store, staysOnNode) {
     End: () => store.step(Infinity),
     ArrowLeft: () => store.select(run.event(event.cause)),
     ArrowRight: () => store.select(run.effects.get(event.id)?.[0]),
-    e: () => store.expand(store.rowOf(event)),
+    e: () => {
+ store.expand(store.rowOf(event));
+ store.select(event);
+},
   };
 }
 
