@@ -24,7 +24,8 @@ from splitbrain.reports.trace.schema import Trace
 from splitbrain.reports.trace.storage import TRACE, trace_bytes
 from splitbrain.support.interrupts import PRESSES
 
-from .definition.test import run_id
+from .definition.catalogue import is_solution
+from .definition.test import Test, run_id
 from .directories.directory import HISTORY, REPORT, RESULTS, Cost, Recorded, Results, RunDirectory, read_record
 from .directories.names import CALLS, COMPRESSED_EVENTS, COST, EVENTS, FAULTS, SERVERS
 from .driving.replay_command import replay_command
@@ -60,21 +61,24 @@ def write_finished(
     checkers: Sequence[Checker],
 ) -> tuple[Path, RunRecord]:
     """Write the history, the results and the report of a run that is over. Returns its directory and its record."""
-    from splitbrain.reports.page import render  # Most runs do without Jinja.
-
     place = RunDirectory(wanted, recorded, plan)
     if recorded.test.plan or recorded.test.requests:  # No command line can hold these.
         record = replace(record, command=replay_command(place.path))
     place.journal.close()
     place.write_bytes(HISTORY, [jsonl.write(history)])
     place.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
-    place.write(REPORT, render(record, history, verdicts, run_id=_to_shrink(recorded), checkers=checkers))
+    place.write(REPORT, report_of(recorded.test, JudgedRun(record, history, verdicts), checkers))
     return place.path, record
 
 
-def _to_shrink(recorded: Recorded) -> str:
-    """The id with which the report offers to shrink the run; "" for a run that shrinking has made."""
-    return "" if recorded.test.requests else run_id(recorded.test)
+def report_of(test: Test, run: JudgedRun, checkers: Sequence[Checker], smallest: JudgedRun | None = None) -> str:
+    """The page of a run. That of a lab solution is redacted, because students and teachers pass such pages around."""
+    from splitbrain.reports.page import render  # Most runs of a series are not kept, and do without Jinja.
+    from splitbrain.reports.viewer.redaction import redacted_page
+
+    to_shrink = "" if smallest or test.requests else run_id(test)  # Only a shrunk run has fixed requests.
+    page = render(run.record, run.history, run.verdicts, run.servers, smallest, to_shrink, checkers, trace=run.trace)
+    return redacted_page(page) if is_solution(test.system) else page
 
 
 class Keeper:
@@ -200,11 +204,9 @@ class Keeper:
             self._complete_journal(played.history)
             if world.spans:  # the journal has the times of the bench, and the verdict is about those of the clients
                 self._write(lambda place: place.write(HISTORY, jsonl.write(played.history).decode()))
-            from splitbrain.reports.page import render  # Most runs of a series are not kept, and do without Jinja.
-
             compressed = world.trace.compressed
-            name = _to_shrink(self._recorded())
-            page = render(record, played.history, judged.verdicts, servers, run_id=name, checkers=checkers)
+            run = JudgedRun(record, played.history, judged.verdicts, servers, trace)
+            page = report_of(self._recorded().test, run, checkers)
             self._write(lambda place: place.write(REPORT, page))
             self._write(lambda place: place.write_lines(FAULTS, rows))
             if trace is not None:

@@ -28,18 +28,21 @@ def invocation_event(operation: Operation, client: str, server: str = "") -> Eve
 def completion_event(operation: Operation, client: str, server: str = "") -> Event:
     """The end of an operation that has a `completed` time."""
     assert operation.completed is not None
-    has_response = operation.outcome != "info" and not is_timed_out(operation)
-    response = answer(operation) if has_response else "no response"
     return Event(
         id=0,
         time=operation.completed,
         kind="complete",
         node=client,
-        server=server if has_response else "",
-        text=f"{keyed_request(operation)}: {'ok' if response == 'done' else response}",
+        server=server if _has_response(operation) else "",
+        text=f"{keyed_request(operation)}: {response_text(operation)}",
         operation=operation.index,
         details={"error": error_of(operation)} if operation.error else {},
     )
+
+
+def response_text(operation: Operation) -> str:
+    response = answer(operation) if _has_response(operation) else "no response"
+    return "ok" if response == "done" else response
 
 
 def nemesis_event(event: NemesisEvent) -> Event:
@@ -81,3 +84,7 @@ def crash_event(crash: Crash) -> Event:
 def numbered(events: Iterable[Event]) -> tuple[Event, ...]:
     """The events sorted by time, with ids from 0. Simultaneous events keep their order."""
     return tuple(replace(event, id=id) for id, event in enumerate(sorted(events, key=lambda event: event.time)))
+
+
+def _has_response(operation: Operation) -> bool:
+    return operation.outcome != "info" and not is_timed_out(operation)

@@ -21,6 +21,7 @@ from ..faults import spans
 from ..judged_run import JudgedRun
 from ..latency import Count, counts
 from ..linearization import Linearization, linearization_of
+from ..sites import place_label
 from ..timeline import Axis, timeline
 from ..times import TimeFormat, format_of, has_durations
 from ..trace.from_history import trace_of_history
@@ -62,13 +63,14 @@ class RunView:
     @cached_property
     def conclusions(self) -> list[Field]:
         """The labelled fields below the headline."""
-        fields = [Field("Lab case", value) for name, value in self.run.record.facts if name == "demands"]
+        record = self.run.record
+        fields = [Field("Lab case", value) for name, value in record.facts if name == "demands"]
         if sign := self.run.earlier_sign:
             events = (event.id for event in self.trace.events if event.kind == "violation" and event.time == sign.time)
             fields.append(Field("Broken invariant", sign.name, next(events, None)))
         fields += self.trace.conclusions.fields
-        if self.run.record.place:
-            fields.append(Field("Location", self.run.record.place))
+        if record.place and all(field.value != record.place for field in fields):
+            fields.append(Field(place_label(record.effects), record.place))
         return fields
 
     @cached_property

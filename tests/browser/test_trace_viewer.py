@@ -7,7 +7,21 @@ from typing import Any
 import pytest
 from report_viewer import Viewer, report_viewer
 from samples.handmade import MS, record
-from samples.traced_run import DROP, GET, KEY_EVENTS, MARKUP, PARTITION, PUT, READ, STALE, TICKS, WRITE, WRITTEN, page_of, traced_run
+from samples.traced_run import (
+    DROP,
+    GET,
+    KEY_EVENTS,
+    MARKUP,
+    PARTITION,
+    PUT,
+    READ,
+    STALE,
+    TICKS,
+    WRITE,
+    WRITTEN,
+    page_of,
+    traced_run,
+)
 
 from splitbrain.reports.trace.schema import FinalState, Node, Ownership, Window
 from splitbrain.reports.viewer.redaction import redacted_page

@@ -48,9 +48,9 @@ function traceActions(store, staysOnNode) {
     ArrowLeft: () => store.select(run.event(event.cause)),
     ArrowRight: () => store.select(run.effects.get(event.id)?.[0]),
     e: () => {
- store.expand(store.rowOf(event));
- store.select(event);
-},
+      store.expand(store.rowOf(event));
+      store.select(event);
+    },
   };
 }
 

@@ -42,11 +42,16 @@ FUNCTIONS = (
 def traced_run(**changed: object) -> JudgedRun:
     """`changed` replaces fields of the trace."""
     partition = NemesisEvent(what="start", time=5 * MS, unit=0, fault="partition", targets=("s1",), detail=MARKUP)
-    history = build([(0, "write", 1, None, "ok", 10, 30), (1, "read", None, MARKUP, "ok", 160, 180)], nemesis=[partition])
+    history = build(
+        [(0, "write", 1, None, "ok", 10, 30), (1, "read", None, MARKUP, "ok", 160, 180)], nemesis=[partition]
+    )
     logs = (LogLine("s1", 20 * MS, "stored x"), LogLine("s2", 100 * MS, MARKUP), LogLine("s2", 170 * MS, "served x"))
     roles = (RoleSpan("s1", "leader", 0, 200 * MS),)
     servers = ServerRecord(names=("s1", "s2"), asked={0: "s1", 1: "s2"}, roles=roles, logs=logs)
-    state = {"memory": {".data": {}, ".ticks": 0, ".seen": {"$set": []}, ".motto": MARKUP}, "disk": {".log": ["genesis"]}}
+    state = {
+        "memory": {".data": {}, ".ticks": 0, ".seen": {"$set": []}, ".motto": MARKUP},
+        "disk": {".log": ["genesis"]},
+    }
     trace = Trace(
         format=FORMAT,
         nodes=(*(Node(name, "client") for name in CLIENTS), Node("s1", "server"), Node("s2", "server")),
