@@ -108,7 +108,7 @@ def run_data(run: JudgedRun, trace: Trace, counterexample: Evidence | None) -> R
         is_stuck=run.violation is not None and run.violation.kind == "liveness",
         roles=list(_roles(run, faults)),
         faults=faults,
-        logs=_logs(run),
+        logs=_logs(run, trace),
     )
 
 
@@ -175,7 +175,8 @@ def _roles(run: JudgedRun, faults: Sequence[Interval]) -> Iterator[Interval]:
             yield from (Interval("stopped", fault.name, (node,), fault.start, fault.end) for node in fault.nodes)
 
 
-def _logs(run: JudgedRun) -> list[LogLine]:
+def _logs(run: JudgedRun, trace: Trace) -> list[LogLine]:
     lines = sorted((*run.servers.logs, *run.servers.events), key=lambda line: line.time) if run.servers else []
+    lines = lines or [LogLine(event.node, event.time, event.text) for event in trace.events if event.kind == "log"]
     window = _window(run, [line.time for line in lines], MOST_LOG_LINES)
     return [replace(line, text=clipped(line.text, LONGEST_LOG_LINE)) for line in lines[window]]

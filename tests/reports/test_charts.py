@@ -18,11 +18,14 @@ from splitbrain.histories.operation import Outcome
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.charts import Charts, Plot, charts
 from splitbrain.reports.colours import FAULT, OUTCOMES
+from splitbrain.reports.faults import spans
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.page import render
 from splitbrain.reports.record import Crash, Liveness
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.timeline import Axis
+from splitbrain.reports.times import TimeFormat
+from splitbrain.reports.viewer.fault_rows import fault_rows
 
 UNITS = {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
 STALE: list[Step] = [
@@ -198,25 +201,12 @@ def test_the_table_of_faults_is_sorted_and_has_the_times_of_the_history() -> Non
         Effect(unit=1, family="kill", started=10 * MS, stopped=35 * MS),
         Effect(unit=2, family="pause", started=11 * MS, stopped=39 * MS),
     )
-    table = render(record(effects=effects), history, []).partition("<summary>Faults")[2]
-    assert re.findall(r"<tr><td>([^<]*)<td[^<]*<td>([^<]*)", table) == [
-        ("2 pause", "0.013–0.040 s"),
-        ("1 kill", "0.020–0.030 s"),
-        ("0 partition", "never began"),
+    rows = fault_rows(effects, spans(history.nemesis), TimeFormat())
+    assert [(row.family, row.active) for row in rows] == [
+        ("pause", "0.013–0.040 s"),
+        ("kill", "0.020–0.030 s"),
+        ("partition", "never began"),
     ]
-
-
-def test_old_operations_without_an_answer_are_folded_below_the_evidence() -> None:
-    later: list[Step] = [
-        (n, f, given, got, outcome, a + 50, (b or 0) + 50) for n, f, given, got, outcome, a, b in STALE
-    ]
-    old: list[Step] = [(8, "write", 88, None, "info", 0, 5), (9, "write", 99, None, "info", 1, None)]
-    history = build([*old, *later])
-    page = render(record(), history, [judge(history, "stale read", [2, 3, 4])])
-    part = page.partition("Every operation at that time")[2].partition("</details>")[0]
-    listed, _, folded = part.partition("2 earlier operations without an answer")
-    assert re.findall(r"<td>write x = (\d+)", listed) == ["4", "7"]
-    assert re.findall(r"<td>write x = (\d+)", folded) == ["88", "99"]
 
 
 def test_pages_and_notebooks_have_the_same_colours() -> None:

@@ -6,6 +6,7 @@ from html import unescape
 from random import Random
 
 import pytest
+from report_data import runs_in
 
 import splitbrain
 from splitbrain.bench.cli.main import run
@@ -61,9 +62,10 @@ def jepsen(times):
         ((7, 7, "a"), "process 7", "client a"),
     ],
 )
-def test_clients_have_the_names_of_the_file(said, clients, writer, reader):
+def test_clients_have_the_names_of_the_file(said, tmp_path, clients, writer, reader):
     texts = said(stale(clients))
-    assert re.search(rf"{reader}\s+client\b", texts[1])  # its lane in the picture is not that of a server
+    (data,) = runs_in((tmp_path / "page.html").read_text())
+    assert {node.name: node.kind for node in data.trace.nodes} == {writer: "client", reader: "client"}
     for text in texts:
         assert f"{reader} read 1 at time 6, although the write of 2 by {writer} had" in text
         assert not re.search(r"(?i)process [018]\b", text)

@@ -10,7 +10,8 @@ import { groupBy } from "./lists.js";
 export const ROW_HEIGHT = 24;
 const MIDDLE = ROW_HEIGHT / 2;
 const NARROWEST = 18;
-const WIDEST = 44;
+const WIDEST = 36;
+const STATUS_KINDS = ["invoke", "complete", "start", "kill", "pause", "resume"];
 
 export class Lanes {
   /**
@@ -77,10 +78,15 @@ export class Lanes {
    */
   draw(event) {
     const svg = shape("svg", { width: this.width, height: ROW_HEIGHT, "aria-hidden": "true" });
+    // Statuses are known by time. Of several events at one time, one is the `turn` at which a lane changes.
+    const simultaneous = this.run.eventsByTime.get(event.time) ?? [event];
     for (const { nodes } of this.#lanes) {
       const x = this.#x(nodes[0]);
-      svg.append(path(`lane ${this.#status(nodes, event.time - 1)}`, `M${x} 0v${MIDDLE}`));
-      svg.append(path(`lane ${this.#status(nodes, event.time)}`, `M${x} ${MIDDLE}v${MIDDLE}`));
+      const turn = simultaneous.find((other) => changesStatus(other, nodes[0])) ?? simultaneous[0];
+      const above = event.index > turn.index ? event.time : event.time - 1;
+      const below = event.index >= turn.index ? event.time : event.time - 1;
+      svg.append(path(`lane ${this.#status(nodes, above)}`, `M${x} 0v${MIDDLE}`));
+      svg.append(path(`lane ${this.#status(nodes, below)}`, `M${x} ${MIDDLE}v${MIDDLE}`));
     }
     svg.append(...this.#marks(event));
     return svg;
@@ -143,6 +149,12 @@ export class Lanes {
     const position = this.#lanes.findIndex((lane) => lane.nodes.includes(node ?? ""));
     return position < 0 ? undefined : Math.floor((position + 0.5) * this.#spacing) + 0.5;
   }
+}
+
+/** @param {TraceEvent} event @param {string} node */
+function changesStatus(event, node) {
+  if (event.node !== node) return event.targets?.includes(node);
+  return event.previous_role !== undefined || STATUS_KINDS.includes(event.kind);
 }
 
 /** @param {string} style @param {string} d */

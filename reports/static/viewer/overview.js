@@ -77,19 +77,24 @@ export class Overview {
     this.#bars.clear();
     const tracks = this.tracks.map((track) => {
       const bars = track.bars.filter((bar) => bar.start <= end && bar.end >= start);
-      return element("div.intervals", {}, ...bars.map((bar) => this.#bar(bar, width)));
+      return element("div.intervals", {}, ...bars.map((bar) => this.#bar(bar, bars, width)));
     });
     fill(this.drawing, axis, tracks);
     this.#drawCursor();
   }
 
-  /** @param {Bar} bar @param {number} width */
-  #bar(bar, width) {
+  /** @param {Bar} bar @param {Bar[]} track @param {number} width */
+  #bar(bar, track, width) {
     const { clock } = this.store.run;
     const title = `${bar.text}\n${clock.number(bar.start)} – ${clock.text(bar.end)}`;
-    const letters = ((this.#share(bar.end) - this.#share(bar.start)) * width) / LETTER_WIDTH;
-    const text = letters > Math.min(bar.text.length + 1, 7) && bar.text;
-    const drawn = element(`div.interval.${bar.style}`, { title, style: this.#position(bar.start, bar.end) }, text);
+    const drawn = element(`div.interval.${bar.style}`, { title, style: this.#position(bar.start, bar.end) });
+    const letters = (/** @type {number} */ start, /** @type {number} */ end) =>
+      ((this.#share(end) - this.#share(start)) * width) / LETTER_WIDTH;
+    const inside = letters(bar.start, bar.end);
+    const before = letters(track[track.indexOf(bar) - 1]?.end ?? -Infinity, bar.start);
+    const needed = bar.text.length + 1;
+    if (bar.operation !== undefined && inside < needed && before > needed + 2) drawn.dataset.label = bar.text;
+    else if (inside > Math.min(needed, 7)) drawn.append(bar.text);
     this.#bars.set(drawn, bar);
     return drawn;
   }

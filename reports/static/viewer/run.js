@@ -30,7 +30,10 @@ export class Run {
     this.operations = new Map(data.operations.map((operation) => [operation.index, operation]));
     this.operationsByClient = groupBy(data.operations, (operation) => operation.client);
     this.rolesByNode = groupBy(data.roles, (role) => role.nodes[0]);
+    /** The end of the recording of roles. A role that lasts until then was never seen to end. */
+    this.rolesEnd = data.roles.reduce((latest, role) => Math.max(latest, role.end), 0);
     this.eventsByOperation = groupBy(this.events, (event) => event.operation);
+    this.eventsByTime = groupBy(this.events, (event) => event.time);
     this.effects = groupBy(this.events, (event) => event.cause);
     this.failure = this.event(data.trace.failure);
 
@@ -66,7 +69,7 @@ export class Run {
    * @param {number} time
    */
   roleAt(node, time) {
-    const isCurrent = (/** @type {number} */ end) => time < end || end >= this.data.span[1];
+    const isCurrent = (/** @type {number} */ end) => time < end || (time === end && end === this.rolesEnd);
     return this.rolesByNode.get(node)?.findLast(({ start, end }) => start <= time && isCurrent(end));
   }
 

@@ -50,6 +50,8 @@ export function statePanel(store) {
       section.append(element("h4", {}, toggle(node, isOpen), element("b", {}, node), tag, legend));
       if (!isOpen) return section;
       const { memory, disk } = run.states.after(node, event.id) ?? {};
+      if (isKilled(store, node, event))
+        section.append(element("p.pending.unsure", {}, "Down. This was its memory before the kill."));
       if (event === run.failure) section.append(...pendingWork(store, node));
       section.append(...children(memory).flatMap(([segment, value]) => tree(node, ["memory", segment], value, 0)));
       if (children(disk).length > 0) section.append(...tree(node, ["disk"], disk, 0));
@@ -108,4 +110,10 @@ function pendingWork({ run }, node) {
   const { timers = ["none"], in_flight: messages = 0, tasks = [] } = final;
   const summary = final.is_up ? `timers: ${timers.join(", ")}; ${counted(messages, "message")} in flight` : "down";
   return [`At the end: ${summary}`, ...tasks].map((text) => element("p.pending", {}, soft(text)));
+}
+
+/** @param {Store} store @param {string} node @param {TraceEvent} event */
+function isKilled({ run }, node, event) {
+  const lives = run.events.filter((other) => other.node === node && (other.kind === "kill" || other.kind === "start"));
+  return lives.findLast((other) => other.id <= event.id)?.kind === "kill";
 }

@@ -92,6 +92,7 @@ export class EventTable {
   /** @param {TraceEvent} event @param {number} position */
   #row(event, position) {
     const { run, view } = this.store;
+    const isServer = run.servers.includes(event.node ?? "");
     const isLast = position === view.rows.length - 1;
     const row = element(
       "div.event-row",
@@ -107,7 +108,7 @@ export class EventTable {
       this.lanes.draw(event),
       element("span.place", { title: event.place }, event.place),
       element("span.summary", { title: event.detail }, element("b", {}, event.label), " ", soft(event.detail)),
-      event.effect && element("span.outcome", { title: event.effect }, event.effect),
+      event.effect && element(isServer ? "span.outcome" : "span.outcome.soft", { title: event.effect }, event.effect),
     );
     row.classList.toggle("failure", event === run.failure);
     row.classList.toggle("key-event", Boolean(event.key));

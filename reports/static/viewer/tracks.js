@@ -30,6 +30,7 @@ function clientTracks({ data, operationsByClient }) {
   ].filter(({ start, end }) => start < end);
   return [...groupBy(clients, (client) => clients.indexOf(client) % MOST_TRACKS).values()].map((sharing) => {
     const operations = sharing.flatMap((client) => operationsByClient.get(client) ?? []);
+    operations.sort((a, b) => a.start - b.start);
     const bars = operations.map(({ index, start, end, request, response, outcome }) => {
       const style = data.counterexample.includes(index) ? "counterexample" : outcome;
       return {

@@ -16,6 +16,7 @@ from xml.etree import ElementTree
 import pytest
 from compose_project import until
 from lab_references import write_solution
+from report_data import all_text, runs_in
 
 from splitbrain import Test, run
 from splitbrain.bench.cli import main
@@ -430,10 +431,12 @@ def test_the_page_of_an_unanswered_operation_shows_the_lost_message() -> None:
     folder = write_solution("ping_pong", Path("mine"), "Client.on_timer_retry = lambda *_: None")
     failed = next(each for number in range(1, 7) if (each := marked(folder, number)).reason)
     page = Path(failed.page).read_text()
-    assert re.search(r"P[io]ng from \w+ to \w+ is lost\.</p>", page)
-    assert "Failed lab case." in page
-    assert page.index("A client pings 100 times while half of the messages are lost.") < page.index("<h1")
-    assert "invariant breaks" not in page
+    (data,) = runs_in(page)
+    assert any(event.kind == "drop" and event.key for event, _ in data.rows)
+    assert "<h1>Failed lab case" in page
+    assert page.index("A client pings 100 times while half of the messages are lost.") < page.index("</header>")
+    assert data.is_redacted
+    assert "on_timer_retry" not in all_text(page)
 
 
 def test_the_handouts_state_the_limits_of_the_sandbox() -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from report_data import runs_in
 from traced import needs_tracer, require
 
 from splitbrain import Fault, Request, RunResult, Trigger, run
@@ -167,8 +168,7 @@ def test_each_life_has_its_events_at_their_virtual_times_and_they_stay_text() ->
     assert [name for _, name in events] == ["recovered", "setup"] * 2
     assert 0 <= events[2][0] - read_record(Path("recorded")).effects[0].stopped < 10 * MILLISECOND
     page = Path("recorded/report.html").read_text()
-    assert "s1 events" in page
-    assert "&lt;b&gt;replay" in page
+    assert any(line.server == "s1" and "<b>replay" in line.text for line in runs_in(page)[0].logs)
     assert "<b>replay" not in page
 
 

@@ -5,6 +5,7 @@ import runpy
 from pathlib import Path
 
 import pytest
+from report_data import all_text
 from traced import needs_tracer
 
 from splitbrain import Fault, RunResult, run
@@ -78,7 +79,7 @@ def test_the_story_has_payloads_and_log_lines_without_time_stamps() -> None:
     assert line.text == "n1 logs: starting afresh"
     assert killed < back <= line.time < back + 50 * MILLISECOND
     assert any(' → n1: ["write", "x", ' in each.text for each in story.events)
-    assert "starting afresh" in Path("recorded/report.html").read_text()
+    assert "starting afresh" in all_text(Path("recorded/report.html").read_text())
 
 
 def test_a_series_keeps_the_logs_of_failures_and_nothing_else(capsys: pytest.CaptureFixture[str]) -> None:
