@@ -9,9 +9,9 @@ from typing import Final
 import msgspec
 
 from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.page import render
 from splitbrain.reports.record import Size
 from splitbrain.reports.story.sketch import sketch
+from splitbrain.reports.trace.storage import read_trace
 from splitbrain.reports.words import counted
 from splitbrain.support import output_file
 
@@ -21,6 +21,7 @@ from ..driving.driver import Progress
 from ..driving.preparation import resolve
 from ..driving.replay_command import replay_command
 from ..investigation import Investigation, NotSaved
+from ..keeper import report_of
 from ..run import Recording, RunResult, run, store
 from ..worlds.choice import kind_of_test
 from .carrying_on import carry_on
@@ -146,8 +147,11 @@ def _kept(shrinking: Shrinking, shrunk: Shrunk, where: Path, investigation: Inve
 
 
 def _show_in_report(small: RunResult, result: RunResult, directory: Path) -> None:
-    shown = JudgedRun(small.record, small.history, small.verdicts, read_servers(directory / SMALLEST))
-    servers, (_, workload) = read_servers(directory), resolve(small.test)
-    page = render(result.record, result.history, result.verdicts, servers, shown, checkers=workload.checkers)
+    _, workload = resolve(small.test)
+    page = report_of(result.test, _stored(result, directory), workload.checkers, _stored(small, directory / SMALLEST))
     with explained(directory / REPORT):
         output_file.write(directory / REPORT, [page.encode("utf-8", "backslashreplace")])
+
+
+def _stored(result: RunResult, directory: Path) -> JudgedRun:
+    return JudgedRun(result.record, result.history, result.verdicts, read_servers(directory), read_trace(directory))

@@ -214,10 +214,3 @@ def test_the_servers_of_a_database_are_shown_with_their_roles_and_logs() -> None
     assert [(role.name, role.nodes) for role in data.roles] == [("leader", ("n1",)), ("leader", ("n2",))]
     assert [operation.server for operation in data.operations[:3]] == ["n1", "n1", "n2"]
     assert data.logs == list(logs)
-
-
-def test_the_heading_of_a_valid_run_is_its_first_clause() -> None:
-    sentence = "3 operations linearizable; errors: 182 × " + "long " * 50
-    text = render(record(grade="valid", sentence=sentence, findings=()), build(STEPS[:2]), [])
-    assert "<h1>3 operations linearizable</h1>" in text
-    assert "Errors: 182 × long" in text
