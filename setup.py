@@ -20,6 +20,10 @@ ROOT = Path(__file__).resolve().parent
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
 MOST_COMPILERS = 4
 """Each takes about half a gigabyte of memory."""
+REBUILD = (
+    "to rebuild, repeat the installation with `--force-reinstall --no-cache-dir` (pip) or `--reinstall --no-cache` (uv)"
+)
+"""Installers cache the wheel of a failed build, and would install it again."""
 DATA = [
     "README.md",
     "TEACHING.md",
@@ -27,6 +31,7 @@ DATA = [
     "*.h",
     "entry_points/*",
     "static/*",
+    "static/viewer/*",
     "templates/*",
     "templates/*/*.py",
     "templates/c/*.c",
@@ -86,7 +91,8 @@ class NativeBuild(build_ext):
             super().build_extension(module)
         except (BaseError, CCompilerError) as error:
             folder.mkdir(parents=True, exist_ok=True)
-            reason.write_text(self.diagnosis(module) or f"the build failed: {error}", "utf-8")
+            diagnosis = self.diagnosis(module) or f"the build failed: {error}"
+            reason.write_text(f"{diagnosis}; {REBUILD}", "utf-8")
             raise
 
     def diagnosis(self, module: Extension) -> str | None:
@@ -103,7 +109,7 @@ class NativeBuild(build_ext):
                 errors="replace",
             ).stderr
         except FileNotFoundError:
-            return f"there was no C++ compiler `{compiler[0]}`: install one, and then Splitbrain again"
+            return f"there was no C++ compiler `{compiler[0]}`: install one"
         return next((f"the compiler said: {line}" for line in said.splitlines() if "error:" in line), None)
 
 

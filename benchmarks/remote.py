@@ -31,7 +31,7 @@ def agents(made: sshd.Hosts) -> None:
     """Start and end five agents, and command one."""
     servers = [f"s{number}" for number in range(1, 6)]
     begin = time.perf_counter()
-    machines = Hosts(sshd.reached(made), system("raft"), servers, "nftables", None)
+    machines = Hosts(Test("raft", remote=sshd.reached(made), network="nftables"), system("raft"), servers, None)
     click.echo(f"{'five agents, started':28}{(time.perf_counter() - begin) * 1e3:8.0f} ms")
     agent = machines.agents[0]
     for verb, more in (("clock", {}), ("cut", {"cuts": [["0", "10.255.255.1"]]})):

@@ -139,7 +139,9 @@ def _unpacker(modules: Sequence[str]) -> Callable[[Any], IO[bytes]]:
         with suppress(ImportError):
             found: Callable[[Any], IO[bytes]] = import_module(name).open
             return found
-    raise HistoryError("compressed with zstd, which Python reads from 3.14 on: pip install backports.zstd")
+    from splitbrain.support.installation import install_command  # A small check does without it.
+
+    raise HistoryError(f"compressed with zstd, which Python reads from 3.14 on: {install_command('backports.zstd')}")
 
 
 _PACKED: Final = {

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Final
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
+from splitbrain.support.installation import install_command
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from .colours import FAULT, OUTCOMES
@@ -29,7 +30,7 @@ def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
     try:
         from matplotlib import pyplot
     except ModuleNotFoundError:
-        raise UsageError("plot() needs matplotlib: pip install matplotlib") from None
+        raise UsageError(f"plot() needs matplotlib: {install_command('matplotlib')}") from None
     axes = axes or pyplot.subplots(figsize=(10, 4), layout="constrained")[1]
     first, last = history.span
     clock = format_of(history)

@@ -4,6 +4,7 @@ import re
 import shlex
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from difflib import get_close_matches
 from functools import partial
 from pathlib import Path
@@ -12,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 import click
 from msgspec.structs import replace
 
-from splitbrain.errors import UsageError
+from splitbrain.errors import RunDirectoryError, UsageError
 from splitbrain.reports.overview import render_overview
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import printable
@@ -27,6 +28,7 @@ from ..campaign.remembering.nights import prune, recall
 from ..campaign.remembering.triage import Triage, triage_of
 from ..campaign.running.code_version import changes, code_of, names_of
 from ..campaign.running.early_verdicts import EarlyVerdicts
+from ..campaign.running.inventory import require_runnable
 from ..campaign.running.job import Job
 from ..campaign.running.plan import CampaignPlan
 from ..campaign.running.pool import Limits, Pool
@@ -39,10 +41,11 @@ from ..campaign.showing.page import overview, redirect_to
 from ..campaign.sitting import Sitting
 from ..definition import catalogue
 from ..definition.dates import SEEDED
+from ..definition.own_files import unbundled_data
 from ..directories.directory import explained, link_latest
+from ..directories.stored_bundles import prune_bundles, store_bundle
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
-from ..worlds.abilities import require_platform
-from ..worlds.choice import kind_of_test
+from ..worlds.bundle import Bundle, bundle_of
 from . import completion
 from .campaign_file import Contents, of_tests, read
 from .commands import keep_failing
@@ -86,6 +89,10 @@ LONGEST_NAME: Final = 40
 @click.option("--name", help="Name of the campaign and of its directory. [default: the file's name, or the systems]")
 @jobs_option(formerly="--processes")
 @click.option("--cluster", metavar="ADDRESS", help="Run the tests on a Dask cluster, for example tcp://scheduler:8786.")
+@length("--wait-for-workers", default="20s", help="End the campaign if the cluster has no usable worker for this long.")
+@click.option(
+    "--keep-bundle", is_flag=True, help="Store the adapter and its programs with failures, for `replay --bundle`."
+)
 @number(
     "--max-failures",
     help="End the campaign after this number of failures. Causes that its file lists as known do not count.",
@@ -114,6 +121,8 @@ def command(
     resume: bool,
     name: str | None,
     cluster: str | None,
+    wait_for_workers: int,
+    keep_bundle: bool,
     max_failures: int | None,
     keep: int,
     junit: Path | None,
@@ -143,8 +152,8 @@ def command(
         seconds=time_for / SECOND if time_for else None,
     )
     name = _name(name or _usual_name(tuple(map(public, what))))
-    for job in plan.tests if cluster is None else ():
-        require_platform(kind_of_test(job.test).abilities(job.test), job.test)
+    if cluster is None:
+        require_runnable(plan.tests)
     earlier = campaigns(runs_dir, name)
     if resume and not earlier:
         raise UsageError(f"there is no campaign {name} in {runs_dir} to go on with: leave out --resume")
@@ -156,7 +165,8 @@ def command(
     if resumed is not None:
         _require_same(resumed, about)
     limits = Limits(test_time / SECOND, test_memory)
-    early = EarlyVerdicts()
+    early, status = EarlyVerdicts(), Status()
+    bundle = _bundle(plan) if keep_bundle else None
     executor: Cluster | Pool
     if cluster is None:
         at_once = 1 if all(test.alone for test in plan.tests) else jobs()
@@ -164,10 +174,13 @@ def command(
     else:
         from ..campaign.running.dask_pool import Cluster as Dask  # which few have
 
-        executor, where = Dask(cluster, limits, plan.tests), f"on {cluster}"
-        at_once = executor.threads
+        patience = min(wait_for_workers, time_for or wait_for_workers) / SECOND
+        executor = Dask(cluster, limits, plan.tests, bundle or _bundle(plan), patience, early, status.complain)
+        at_once, where = executor.threads, f"on {cluster}"
     directory = resumed or create(runs_dir, about)
     search = SearchJobs(plan.tests, runs_dir, directory)
+    if bundle is not None:  # A campaign that is killed needs it too.
+        store_bundle(runs_dir, bundle)
     with Store(directory) as store:
         with explained(directory / CAUSES):
             (directory / CAUSES).unlink(missing_ok=True)  # If this sitting is killed, the file is out of date.
@@ -181,7 +194,7 @@ def command(
             search,
             max_failures,
             early,
-            Status(),
+            status,
         )
         announce(sitting.beginning(where))
         with executor, sitting.shown():
@@ -190,6 +203,10 @@ def command(
         triage = triage_of(night, interrupted=interrupted)
         if written(directory / CAUSES, lambda: as_text(triage.memory)):
             prune(runs_dir, triage.memory)
+        if bundle is not None and tally.groups:  # A concurrent campaign may have pruned it.
+            with suppress(RunDirectoryError):
+                store_bundle(runs_dir, bundle)
+        prune_bundles(runs_dir)
         show([Line(""), *words.summary(triage)] if verbosity() == "verbose" else [*words.digest(triage)])
         spent = words.time_spent(sitting.seconds, sitting.keeping_seconds, shrinks=bool(shrink_seconds))
         page = directory / PAGE
@@ -198,7 +215,8 @@ def command(
         if reported:
             written(runs_dir / f"{name}.html", lambda: redirect_to(directory))
     asked_for = [
-        junit is None or written(junit, lambda: junit_of(name, triage, interrupted=interrupted)),
+        junit is None
+        or written(junit, lambda: junit_of(name, triage, interrupted=interrupted, seconds=sitting.seconds)),
         markdown is None or written(markdown, lambda: markdown_of(name, triage)),
         not sitting.problem,
     ]
@@ -220,6 +238,13 @@ def command(
     where = f"Report: {shown_path(page)}" if reported else f"Results: {shown_path(directory / ROWS)}"
     show([Line(where, "dim"), words.verdict_line(triage, spent)])
     return worst(codes), lambda: _document(directory, plan, triage, interrupted)
+
+
+def _bundle(plan: CampaignPlan) -> Bundle:
+    tests = [job.test for job in plan.tests]
+    if left_out := sorted({shown_path(path) for test in tests for path in unbundled_data(test)}):
+        _note(f"your code names files that are not bundled; if it needs them, pass --include {','.join(left_out)}")
+    return bundle_of(tests)
 
 
 def _newest_failure(directory: Path, plan: CampaignPlan, tally: Tally) -> Path | None:

@@ -42,7 +42,7 @@ def read(path: Path, overrides: Mapping[str, Any] | None = None) -> Contents:
     `overrides` are options of the command line, by the names of their parameters. They replace those of the file.
     """
     try:
-        data = tomllib.loads(path.read_text(encoding="utf-8"))
+        data = tomllib.loads(path.read_text(encoding="utf-8-sig"))
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from None
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
@@ -93,6 +93,8 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
             raise UsageError(f"{name} is an empty list: give at least one value, or leave it out")
     seed = overrides.get(SEED, _number(table, SEED, 0) if SEED in table else 0)
     options = {name: _several(value) for name, value in table.items() if name not in OWN}
+    if "include" in options:  # These files belong together, and are no alternatives.
+        options["include"] = [",".join(map(str, options["include"]))]
     for system in _several(table[SYSTEM]):
         for values in product(*options.values()):
             words = [word for name, value in zip(options, values, strict=True) for word in _words(name, value)]

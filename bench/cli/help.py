@@ -11,8 +11,8 @@ Groups = Mapping[str, str]
 
 OF_TESTS: Final[Groups] = {
     "Seeds and many tests": "--seed --seeds --until-failure --for --max-failures --resume --name --keep "
-    "--jobs --cluster --test-time --test-memory",
-    "System": "--bug --servers --option --binary --upgrade --world --network --task-order --date",
+    "--jobs --cluster --wait-for-workers --keep-bundle --test-time --test-memory",
+    "System": "--bug --servers --option --binary --upgrade --include --world --network --task-order --date",
     "Clients": "--workload --clients --keys --operations --rate --timeout",
     "Faults": "--faults --time --beyond-tolerance --disposable --planner",
     "Checking": "--goal --stop-on-violation --availability --check-time --memory --configurations "

@@ -131,6 +131,8 @@ def _from_folder(folder: str, option: click.Parameter, word: str) -> str:
             return name_from(folder, word)
         case "binaries":
             return command_from(folder, word)
+        case "include":
+            return ",".join(os.path.join(folder, pattern) for pattern in word.split(","))
         case "upgrade":
             return ":".join(command_from(folder, program) for program in word.split(":"))
     return word

@@ -2,11 +2,13 @@
 
 import os
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import chdir, contextmanager
 from pathlib import Path
 
 from msgspec.structs import replace
 
+from splitbrain.errors import UsageError
 from splitbrain.nemesis.handwritten import is_plan
 from splitbrain.nemesis.selection import PLANNER
 
@@ -16,8 +18,10 @@ from ..definition.paths import command_from, name_from, path_from
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import Test
 from ..directories.directory import Recorded, Results, read_plan, read_recorded, read_results
+from ..directories.stored_bundles import find_bundle, unpack_bundle
 from ..driving.replay_command import replay_command
 from ..run import Progress, Recording, RunResult, run
+from ..worlds.bundle import relocated
 from ..worlds.provenance import changed_files
 
 
@@ -38,8 +42,27 @@ def recorded_here(directory: Path) -> Recorded:
         workload=_name_here(test.workload, origin, paths),
         binaries=tuple((name, command_from(origin, command)) for name, command in test.binaries),
         upgrade=":".join(command_from(origin, program) for program in test.upgrade.split(":")),
+        include=",".join(os.path.join(origin, pattern) for pattern in test.include.split(",") if pattern),
     )
     return replace(recorded, test=moved)
+
+
+@contextmanager
+def in_bundle(directory: Path) -> Iterator[Recorded]:
+    """Work in the stored bundle of a run, given by its absolute path. Raises UsageError if there is none."""
+    if (stored := find_bundle(directory)) is None:
+        raise UsageError(
+            f"{directory}: no bundle was stored for this run: pass --keep-bundle to the campaign, "
+            "and copy its whole runs directory"
+        )
+    working_directory, manifest = unpack_bundle(stored)
+    folders = [os.path.abspath(working_directory / each) for each in manifest.import_path]
+    sys.path[:0] = ["", *folders]
+    with chdir(working_directory):
+        recorded = read_recorded(directory, lambda stored: relocated(stored, manifest.relocations))
+        if recorded.provenance.python_path:
+            os.environ["PYTHONPATH"] = os.pathsep.join(folders)
+        yield recorded
 
 
 def repeated(test: Test, path: Path, allowance: Allowance, progress: Callable[[Progress], None]) -> RunResult:

@@ -109,6 +109,14 @@ def upgrade(name: str, given: object) -> str:
     return _text(name, given)
 
 
+def file_patterns(name: str, given: object) -> str:
+    """Absolute paths become relative, so that they also lead to the files in a bundle."""
+    patterns = given.split(",") if isinstance(given, str) else [given] if isinstance(given, os.PathLike) else given
+    if not isinstance(patterns, list | tuple) or not all(isinstance(each, str | os.PathLike) for each in patterns):
+        raise mistaken(f"{name} is a list of files, folders or patterns, as in ['kv.conf', 'lib/*.so']", given)
+    return ",".join(os.path.relpath(each) if os.path.isabs(each) else os.fspath(each) for each in patterns)
+
+
 def fault_names(name: str, given: object) -> str:
     if isinstance(given, str | os.PathLike):
         return _text(name, os.fspath(given))

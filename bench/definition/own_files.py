@@ -4,18 +4,16 @@ These are the modules of the system and the workload, the programs of `--bin`, a
 and that is not installed. A run records their hashes, so that it is never mixed up with a run of other code.
 """
 
-import ast
+import glob
 import hashlib
 import os
 import shlex
 import shutil
 import sys
 import sysconfig
-import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
@@ -24,10 +22,12 @@ from splitbrain.support.loading import resolve
 from splitbrain.systems.running.names import is_cluster, is_url
 
 from .catalogue import SOLUTION, is_simulated_compose_file
+from .mentions import Mentions, mentions_in
 from .test import Test
 
 SCRIPTS: Final = frozenset((".py", ".js", ".mjs", ".ts", ".rb", ".lua", ".pl", ".sh", ".jar"))
 """A file that a module names in a string counts if it is executable, or has such an ending. Others may be data."""
+SYSTEM_FOLDERS: Final = ("/usr", "/opt", "/bin", "/sbin", "/lib", "/lib64", "/etc", "/nix", "/snap", "/proc", "/sys")
 
 
 @dataclass(frozen=True)
@@ -42,10 +42,38 @@ class OwnFile:
         return self.folder / self.name
 
 
+def own_files(test: Test) -> set[OwnFile]:
+    """The files that the test names, and the modules and programs that these use."""
+    return _reached_from([*_modules(test), *_others(test), *included(test.include)])
+
+
+def included(patterns: str) -> Iterator[OwnFile]:
+    """The files of `--include`. A folder stands for all files below it."""
+    for pattern in filter(None, patterns.split(",")):
+        for match in map(Path, [pattern] if os.path.exists(pattern) else glob.glob(pattern, recursive=True)):
+            paths = (path for path in (match, *match.rglob("*")) if "__pycache__" not in path.parts)
+            yield from filter(None, map(_file_at, paths))
+
+
+def unbundled_data(test: Test) -> list[Path]:
+    """The project files that the user's modules name, but that are neither code nor included."""
+    files = own_files(test)
+    named = {each.path for file in files for each in _named_by(file)}
+    return sorted(filter(is_in_project, named - {file.path for file in files}))
+
+
+def programs_on_path(test: Test) -> dict[str, str]:
+    """The paths of the installed programs that the user's commands start. Python is identified by its version."""
+    names = {name for file in own_files(test) for name in _mentions(file).programs}
+    names |= {word for _, command in test.binaries for word in command.split()[:1]}
+    bare_names = (name for name in sorted(names) if os.sep not in name and not name.startswith("python"))
+    return {name: path for name in bare_names if (path := shutil.which(name))}
+
+
 def hashes(test: Test) -> dict[str, str]:
     """A short hash of the content of each of the user's files, by the file's name."""
     found: dict[str, list[str]] = {}
-    for file in _reached_from([*_modules(test), *_others(test)]):
+    for file in own_files(test):
         with suppress(OSError), open(file.path, "rb") as opened:
             found.setdefault(file.name, []).append(hashlib.file_digest(opened, "sha256").hexdigest()[:16])
     if is_simulated_compose_file(test.system, test.world):
@@ -75,6 +103,16 @@ def is_installed(path: Path) -> bool:
     """Whether the file belongs to Python or to an installed package."""
     parts = path.absolute().parts
     return "site-packages" in parts or "dist-packages" in parts or path.is_relative_to(sysconfig.get_path("stdlib"))
+
+
+def is_in_project(path: Path) -> bool:
+    """Whether the file can be copied to another machine. An installed program may need its libraries and its place."""
+    if is_installed(path) or path.parent == Path(sysconfig.get_path("scripts")):
+        return False
+    if Path.cwd().name and path.is_relative_to(Path.cwd()):
+        return True
+    foreign = (folder for folder in SYSTEM_FOLDERS if not Path.cwd().is_relative_to(folder))
+    return str(path.parent) not in os.get_exec_path() and not any(map(path.is_relative_to, foreign))
 
 
 def _modules(test: Test) -> Iterator[OwnFile]:
@@ -140,44 +178,19 @@ def _reached_from(first: Sequence[OwnFile]) -> set[OwnFile]:
 
 def _used_by(file: OwnFile) -> Iterator[OwnFile]:
     """The modules that a Python file imports, and the programs that it names, as in `["node", "server.js"]`."""
+    folders = [file.folder, *map(Path, sys.path)]
+    yield from filter(None, (_module(module, folders) for module in _mentions(file).modules))
+    yield from (named for named in _named_by(file) if named.path.suffix in SCRIPTS or os.access(named.path, os.X_OK))
+
+
+def _named_by(file: OwnFile) -> Iterator[OwnFile]:
+    """The files that a Python file names, relative to itself or to the working directory."""
+    return filter(None, (_file_at(file.path.parent / path) or _file_at(path) for path in _mentions(file).paths))
+
+
+def _mentions(file: OwnFile) -> Mentions:
     try:
         source = file.path.read_bytes() if file.name.endswith(".py") else b""
     except OSError:
-        return
-    modules, strings = _mentioned(source, tuple(file.name.split("/")[:-1]))
-    folders = [file.folder, *map(Path, sys.path)]
-    yield from filter(None, (_module(module, folders) for module in modules))
-    for string in strings:
-        named = _file_at(file.path.parent / string) or _file_at(string)
-        if named is not None and (named.path.suffix in SCRIPTS or os.access(named.path, os.X_OK)):
-            yield named
-
-
-@lru_cache(maxsize=1024)
-def _mentioned(source: bytes, package: tuple[str, ...]) -> tuple[frozenset[str], frozenset[str]]:
-    """The names of all modules that the source may import, also in functions, and its strings that may be paths."""
-    try:
-        with warnings.catch_warnings(action="ignore"):  # The user sees these when the file is imported.
-            tree = ast.parse(source)
-    except (SyntaxError, ValueError):
-        return frozenset(), frozenset()
-    imported, strings = [package], set[str]()
-    for node in ast.walk(tree):
-        match node:
-            case ast.Import(names):
-                imported += [tuple(each.name.split(".")) for each in names]
-            case ast.ImportFrom(module, names, level):
-                base = package[: len(package) - level + 1] if level else ()
-                imported += [(*base, *(module.split(".") if module else ()), each.name) for each in names]
-            case ast.Call(ast.Name("store") | ast.Attribute(attr="store")):
-                strings |= _words_of_strings(tree)
-            case ast.Constant(str(text)) if len(text) < 200 and text.isprintable():
-                strings.add(text)
-    with_parents = (".".join(parts[:length]) for parts in imported for length in range(1, len(parts) + 1))
-    return frozenset(with_parents), frozenset(strings)
-
-
-def _words_of_strings(tree: ast.AST) -> set[str]:
-    """A declared store names its programs inside command lines, as in `node {here}/server.js --port {port}`."""
-    texts = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str))
-    return {word.strip("'\"").removeprefix("{here}/") for text in texts for word in text.split() if word.isprintable()}
+        return Mentions()
+    return mentions_in(source, tuple(file.name.split("/")[:-1]))

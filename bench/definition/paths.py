@@ -6,9 +6,19 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pathlib import Path
 
+_STAGED_RELATIVE, _STAGED_ABSOLUTE = f".staged-relative{os.sep}", ".staged-absolute"
+
+
+def staged_path(staging: "Path", destination: str) -> str:
+    """Where to write a run that will be moved to `destination` on another machine. It is shown as the destination."""
+    return os.path.join(staging, (_STAGED_ABSOLUTE if os.path.isabs(destination) else _STAGED_RELATIVE) + destination)
+
 
 def shown_path(path: "Path") -> str:
     """The path, relative to where the user is if it is below."""
+    for marker in (_STAGED_RELATIVE, _STAGED_ABSOLUTE):
+        if destination := os.fspath(path).partition(marker)[2]:
+            return destination
     try:
         return os.fspath(path.resolve().relative_to(os.getcwd()))
     except (ValueError, OSError):

@@ -12,7 +12,18 @@ ISOLATED: Final = "--isolated"
 SHARED: Final = ("runs-dir", "verbose", "quiet", "shrink", "shrink-time", "check-time", "memory", "configurations")
 """The keys that every command with such an option takes from the main table. They do not change a test."""
 
-HARMLESS: Final = (*SHARED, "jobs", "processes", "keep", "markdown", "max-failures", "test-time", "test-memory")
+HARMLESS: Final = (
+    *SHARED,
+    "jobs",
+    "processes",
+    "keep",
+    "markdown",
+    "max-failures",
+    "test-time",
+    "test-memory",
+    "keep-bundle",
+    "wait-for-workers",
+)
 """All keys that do not change which tests a command runs."""
 
 
@@ -47,7 +58,7 @@ def _table(path: str, content: bytes) -> Mapping[str, Any]:
     import tomllib  # A small check does without it.
 
     try:
-        table = tomllib.loads(content.decode()).get("tool", {}).get("splitbrain", {})
+        table = tomllib.loads(content.decode("utf-8-sig")).get("tool", {}).get("splitbrain", {})
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
         raise UsageError(f"{path}: is not TOML: {error}") from None
     if not isinstance(table, dict):

@@ -24,7 +24,7 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from glob import escape
 from itertools import count
@@ -191,6 +191,8 @@ def place(runs: Path, campaign: str, test: Test) -> Path:
 def link_latest(runs: Path, directory: Path | None) -> None:
     """Point `runs/latest` at the run, if it was kept. Without symbolic links it is a file with the run's path."""
     link, fresh = runs / LATEST, runs / f".latest.{os.getpid()}"
+    if directory is not None and not link.is_symlink() and (link / TEST).is_file():
+        _move_aside(link)
     if directory is None or (link.exists() and not link.is_symlink() and _pointed_at(link) is None):
         return
     with suppress(OSError, ValueError):
@@ -204,6 +206,13 @@ def link_latest(runs: Path, directory: Path | None) -> None:
         fresh.replace(link)
 
 
+def _move_aside(copy: Path) -> None:
+    """CI artifacts follow links, so `latest` arrives as a copy of a run. It may be the only copy, and is kept."""
+    places = (_numbered(copy.parent / "downloaded" / "run", number) for number in count(1))
+    with suppress(OSError):
+        os.renames(copy, next(each for each in places if not each.exists()))
+
+
 def _pointed_at(file: Path) -> Path | None:
     """The run that a file `latest` names; None for any other path."""
     text = _read(file) if file.name == LATEST and os.path.isfile(file) else None
@@ -212,11 +221,11 @@ def _pointed_at(file: Path) -> Path | None:
     return file.parent / os.fsdecode(text.removeprefix(_POINTER).rstrip(b"\r\n"))
 
 
-def read_recorded(directory: Path) -> Recorded:
+def read_recorded(directory: Path, rewrite: Callable[[bytes], bytes] = bytes) -> Recorded:
     """The test of a run directory. Raises RunDirectoryError if there is none, or it cannot be read."""
     path = directory / TEST
     try:
-        return _with_planner(path.read_bytes())
+        return _with_planner(rewrite(path.read_bytes()))
     except FileNotFoundError:
         raise RunDirectoryError(f"{directory}: not a run directory: it has no test.json") from None
     except OSError as error:

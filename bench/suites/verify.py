@@ -26,6 +26,7 @@ from ..definition.test import Arguments, Test
 from ..directories.directory import REPORT, place
 from ..driving.replay_command import replay_command
 from ..investigation import Investigation, NotSaved
+from ..present_date import with_date_fallback
 from ..run import Recording, RunResult, run, store
 from ..second_failures import may_lack_requests, second_failure_lines
 from ..shrinking.emit import subject
@@ -68,7 +69,7 @@ def verify(
     runs = Path(runs_dir)
     try:
         test = _test_of(system, options)
-        result = _run(test, runs)
+        result = with_date_fallback(lambda each: _run(each, runs), test, _note) if kept_for else _run(test, runs)
         if not result.found_by and result.record.is_complete and (kept_for or lost_sites(result)):
             result = _with_variants(result, kept_for)
     except SplitbrainError as error:

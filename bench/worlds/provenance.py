@@ -3,7 +3,8 @@
 import platform
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from textwrap import shorten
@@ -15,6 +16,8 @@ from splitbrain import __version__
 PACKAGE = __package__.partition(".")[0]
 DEPENDENCIES = (msgspec,)
 """The libraries that take part in a run. The others only show it, or took part in earlier versions."""
+MANIFEST = ".splitbrain-bundle.json"
+"""The file at the top of a bundle. It names the commit of the files below it."""
 KERNEL = 4
 """The version of the simulated kernel. Raise it when a correction changes the run that a seed gives for a service."""
 
@@ -27,7 +30,8 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     database say of their versions. `kernel` is the version of the simulated kernel, 0 for a run without it.
     `files` has a hash of each of the user's own files and programs. `paths` lead from the working directory to those
     that the test names. Older runs have neither. `host` has the properties of the real machine, for a traced run.
-    `python_path` is the variable PYTHONPATH, if the system is the user's own.
+    `python_path` is the variable PYTHONPATH, if the system is the user's own. The commit `project` is that of
+    the user's adapter. It only says what to check out: `files` decides whether the code has changed.
     """
 
     splitbrain: str
@@ -44,18 +48,32 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
 
 def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:
     """What a run of a system of that module would depend on here and now, given its programs' versions by name."""
-    modules = {"splitbrain": __name__}
-    if not system_module.startswith(f"{PACKAGE}."):
-        modules["system"] = system_module
-    commits = {name: _commit(path) for name, module in modules.items() if (path := _file(module))}
+    commits = commits_of(())
+    if not system_module.startswith(f"{PACKAGE}.") and (path := _file(system_module)) and (commit := _commit(path)):
+        commits["system"] = commit
     return Provenance(
         splitbrain=__version__,
         python=platform.python_version(),
-        commits={name: commit for name, commit in commits.items() if commit},
+        commits=commits,
         dependencies={each.__name__: each.__version__ for each in DEPENDENCIES},
         programs=dict(programs),
         kernel=kernel,
     )
+
+
+def commits_of(project_files: Sequence[Path]) -> dict[str, str]:
+    """The commits of Splitbrain and of the user's project, as far as they are known."""
+    commits = {
+        "splitbrain": _commit(Path(__file__).resolve()) or _installed_commit(),
+        "project": next(filter(None, (_project_commit(path.resolve()) for path in project_files)), None),
+    }
+    return {name: commit for name, commit in commits.items() if commit}
+
+
+def recorded_version(recorded: Provenance) -> str:
+    """The version that a user must check out to replay a run."""
+    commit = recorded.commits.get("project")
+    return "the recorded version" + (f" (commit {_short(commit)})" if commit else "")
 
 
 def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
@@ -67,7 +85,7 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
         found.append(f"simulated kernel {recorded.kernel}, now {current.kernel}")
     if _minor(recorded.python) != _minor(current.python):
         found.append(f"Python {_minor(recorded.python)}, now {_minor(current.python)}")
-    for name in sorted({*recorded.commits, *current.commits}):
+    for name in sorted({*recorded.commits, *current.commits} - {"project"}):
         before, now = recorded.commits.get(name), current.commits.get(name)
         if before != now:
             found.append(f"{name} at commit {_short(before)}, now {_short(now)}")
@@ -123,8 +141,37 @@ def _file(module: str) -> Path | None:
 @cache
 def _commit(path: Path) -> str | None:
     """The commit of a file that git keeps; None without git, or for an installed file inside somebody's repository."""
+    if manifest := _manifest_above(path):
+        return msgspec.json.decode(manifest.read_bytes(), type=_Manifest).commits.get("project")
     if _git(path, "ls-files", "--error-unmatch", "--", path.name) is None:
         return None
+    return _head(path)
+
+
+@cache
+def _project_commit(path: Path) -> str | None:
+    """A built program is not tracked, but usually lies in the repository of its sources."""
+    return _commit(path) if _manifest_above(path) else _head(path)
+
+
+@cache
+def _installed_commit() -> str | None:
+    """The commit of Splitbrain if it was installed from a git URL (PEP 610)."""
+    record = Path(__file__).parents[3] / f"{PACKAGE}-{__version__}.dist-info" / "direct_url.json"
+    with suppress(OSError, KeyError, msgspec.DecodeError):
+        return str(msgspec.json.decode(record.read_bytes())["vcs_info"]["commit_id"])
+    return None
+
+
+class _Manifest(msgspec.Struct):
+    commits: dict[str, str]
+
+
+def _manifest_above(path: Path) -> Path | None:
+    return next((folder / MANIFEST for folder in path.parents if (folder / MANIFEST).is_file()), None)
+
+
+def _head(path: Path) -> str | None:
     commit = _git(path, "rev-parse", "--verify", "HEAD")
     return commit and commit + ("-dirty" if _git(path, "status", "--porcelain", "--untracked-files=no") else "")
 

@@ -6,6 +6,7 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from splitbrain.errors import UsageError
+from splitbrain.support.installation import install_command
 from splitbrain.support.loading import resolve
 
 if TYPE_CHECKING:
@@ -106,7 +107,7 @@ def missing_driver(name: str) -> str:
     """How to install the driver of the database with this name; "" if nothing is missing."""
     driver = DATABASES[name].driver if name in DATABASES else ""
     if driver and find_spec(driver) is None:
-        return f"needs {driver}: pip install 'splitbrain[{name}]'"
+        return f"needs {driver}: {install_command(f'splitbrain[{name}]')}"
     return _too_old(*OLDEST_DRIVERS[name]) if name in OLDEST_DRIVERS else ""
 
 
@@ -119,7 +120,7 @@ def _too_old(package: str, oldest: str) -> str:
         return ""
     if _numbers(installed) >= _numbers(oldest):
         return ""
-    return f"needs {package} {oldest} or newer, not {installed}: pip install '{package}>={oldest}'"
+    return f"needs {package} {oldest} or newer, not {installed}: {install_command(f'{package}>={oldest}')}"
 
 
 def _numbers(version: str) -> list[int]:

@@ -41,9 +41,11 @@ class Runs:
 
     count: int = 0
     seconds: float = 0.0
+    highest_seed: int = -1
 
     def add(self, row: Row) -> None:
         self.count += 1
+        self.highest_seed = max(self.highest_seed, row.seed)
         self.seconds += row.seconds
 
 

@@ -57,6 +57,6 @@ class Night:
 
     @property
     def next_seed(self) -> int:
-        """The seed after those that it has tested."""
-        counts = {place: runs.count for place, runs in self.tally.runs.items()}
-        return max(job.test.seed + counts.get(place, 0) for place, job in enumerate(self.plan.tests))
+        """The seed after the highest one that it has tested. Idle workers run seeds ahead of their turn."""
+        first_seeds = (job.test.seed for job in self.plan.tests)
+        return max((*first_seeds, *(runs.highest_seed + 1 for runs in self.tally.runs.values())))

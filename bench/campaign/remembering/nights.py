@@ -7,7 +7,7 @@ from pathlib import Path
 
 from splitbrain.errors import SplitbrainError
 
-from ...directories.names import CAMPAIGN, TEST
+from ...directories.names import CAMPAIGN, SITES, TEST
 from ..running.store import HELD, PAGE, REPEATS, ROWS, campaigns, read_about, read_labels
 from .memory import CAUSES, NIGHTS, Memory, NewerFormatError, read_memory
 from .night import Night
@@ -53,6 +53,6 @@ def prune(runs: Path, memory: Memory) -> None:
             shutil.rmtree(run, ignore_errors=True)
         with suppress(OSError):
             if kept.isdisjoint(wanted):
-                for name in (ROWS, REPEATS, PAGE, CAUSES, CAMPAIGN):
+                for name in (ROWS, REPEATS, PAGE, CAUSES, SITES, CAMPAIGN):
                     (directory / name).unlink(missing_ok=True)
                 directory.rmdir()

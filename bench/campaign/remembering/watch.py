@@ -20,10 +20,10 @@ from ..running.row import Repeat
 from ..running.store import About
 from .memory import Example, Remembered, Repeats, Sample
 
-SUBJECT: Final = ("system", "bug", "options", "binaries", "upgrade", "remote")
+SUBJECT: Final = ("system", "bug", "options", "binaries", "upgrade", "remote", "include")
 """The fields that say what is tested. A repeat takes them from today's plan, because a change there may be the fix."""
 MAY_DIFFER: Final = (
-    *("seed", "plan", "binaries", "remote", "planner", "date"),
+    *("seed", "plan", "binaries", "remote", "planner", "date", "include"),
     *("open_ended", "time", "operations", "heal_on_violation"),
 )
 """Tests that differ only in these fields look for the same failures. The length of their runs is weighed."""

@@ -1,17 +1,20 @@
-"""Runs tests on a Dask cluster. If a worker is killed, its tests run again on another worker."""
+"""Runs tests on a Dask cluster.
 
-import io
+Every worker, whenever it joins, first gets a setup task, which checks its code. Batches of jobs are then pinned to the
+workers that have passed. If a worker is lost, its jobs are submitted again, and any late reply is ignored.
+"""
+
 import logging
 import re
-import shutil
-import sys
-import tarfile
-import tempfile
-import threading
 import time
 import uuid
-from collections.abc import Iterator, Sequence
+import warnings
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import CancelledError
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from functools import cached_property
 from importlib import import_module
 from pathlib import Path
 from queue import Empty, SimpleQueue
@@ -22,53 +25,83 @@ import msgspec
 from msgspec.structs import replace
 
 from splitbrain.errors import RunDirectoryError, UsageError
-from splitbrain.reports.event_files import as_json
-from splitbrain.systems.temporary import root
+from splitbrain.support.installation import install_command
 
-from ...worlds.provenance import Provenance
-from .code_version import changes, code_of
+from ...definition.paths import shown_path
+from ...worlds.bundle import Bundle, relocated
+from . import dask_worker
+from .batches import Batch, BatchQueue
+from .dask_messages import TOPIC, Reply, setup_of, unpack
 from .job import Job, without_result
-from .loop import work_off
-from .pool import Limits, Pool
+from .loop import TICK
+from .pool import Limits
 from .row import DIED, Row
 
 PATIENCE: Final = 10
 """Seconds that the scheduler has to answer."""
-AHEAD: Final = 2
-"""How many tests are given out for each thread of a worker, so that none waits for the next."""
-LOOK: Final = 0.1
-"""Seconds between two looks at a test that runs again."""
+POLL_SECONDS: Final = 1.0
+"""How often the scheduler is asked for its workers."""
+MOST_LOST_WORKERS: Final = 4
+"""A job is given up when so many workers have died with it. Dask's default is the same."""
 ADDRESS: Final = re.compile(r"(?:(?:tcp|tls)://)?(?:\[[^]]+\]|[^/:\[\]]+):\d+")
-RUN: Final = "run"
+
+
+@dataclass
+class _Worker:
+    address: str
+    threads: int
+    is_ready: bool = False
+    refusal: str = ""
+
+
+@dataclass
+class _Task:
+    """A setup task has no batch."""
+
+    worker: _Worker
+    batch: Batch | None = None
+    download_seconds: float = PATIENCE
+
+    @property
+    def jobs(self) -> list[Job]:
+        return self.batch.jobs if self.batch else []
 
 
 class Cluster:
     """The workers of a Dask scheduler at an address such as `tcp://host:8786`. To be used in a `with` statement.
 
-    Raises UsageError if nobody answers there, or if the cluster lacks the code that is here for these tests.
+    Raises UsageError if nobody answers there, or if it has workers and none of them can run these tests.
+    `early` is as for `Pool`. `warn` reports missing and excluded workers.
     """
 
-    def __init__(self, address: str, limits: Limits, tests: Sequence[Job]) -> None:
-        if not ADDRESS.fullmatch(address):
-            raise UsageError(f"--cluster is an address such as tcp://scheduler:8786, not {address!r}")
-        try:
-            dask: Any = import_module("distributed")
-        except ImportError:
-            raise UsageError("--cluster needs Dask: pip install 'splitbrain[cluster]'") from None
-        for logger in ("distributed", "distributed.client"):
-            logging.getLogger(logger).setLevel(logging.CRITICAL + 1)  # what matters is said here, in a line
-        try:
-            self._client = dask.Client(address, timeout=PATIENCE, set_as_default=False)
-        except (OSError, ValueError) as error:
-            raise UsageError(f"{address}: no Dask scheduler answers there: {error}") from None
-        self._address = address
-        self._limits = limits
-        self._running: dict[Any, Job] = {}  # by Dask's futures
-        self._over: SimpleQueue[Any] = SimpleQueue()
-        self._room, self._looked = 0, 0.0
+    def __init__(
+        self,
+        address: str,
+        limits: Limits,
+        tests: Sequence[Job],
+        bundle: Bundle,
+        wait_for_workers: float,
+        early: Callable[[Row], None] = lambda _: None,
+        warn: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        self._address, self._bundle, self._wait_for_workers = address, bundle, wait_for_workers
+        self._early, self._warn = early, warn
         self._campaign = uuid.uuid4().hex
+        self._setup = msgspec.msgpack.encode(setup_of(self._campaign, tests, bundle, limits))
+        self._restorations = {new: old for old, new in bundle.manifest.relocations.items()}
+        self._workers: dict[str, _Worker] = {}
+        self._queue = BatchQueue(len(tests))
+        self._running: dict[Any, _Task] = {}  # by Dask's futures
+        self._finished: SimpleQueue[Any] = SimpleQueue()
+        self._events: SimpleQueue[Any] = SimpleQueue()
+        self._early_rows: dict[int, Row] = {}
+        self._rows: list[Row] = []
+        self._warnings: list[str] = []
+        self._next_poll = 0.0
+        self._without_workers_since: float | None = None
+        self._client = _connect(address)
         try:
-            self._require_same(tests)
+            self._start()
         except BaseException:
             self.__exit__(None, None, None)
             raise
@@ -79,157 +112,255 @@ class Cluster:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Leave the cluster as it was. What runs is given up."""
+        """Stop the running jobs, and download the failures that they have stored."""
+        if self._client.status == "running":
+            with suppress(OSError):
+                self._close_on([*self._workers])
+            for future, task in self._running.items():
+                if failed := [job for job in task.jobs if job.number in self._early_rows and not job.shrink_seconds]:
+                    with suppress(Exception):  # Dask re-raises any error of the task. The failure is counted anyway.
+                        _store(failed, msgspec.msgpack.decode(future.result(PATIENCE), type=Reply))
         with suppress(OSError):  # as it is when the scheduler is gone
             self._client.close(timeout=PATIENCE)
 
     @property
     def busy(self) -> bool:
-        """Whether anything runs."""
-        return bool(self._running)
+        """Whether any job is unfinished."""
+        return bool(self._queue.batches) or any(task.batch for task in self._running.values())
 
     @property
     def threads(self) -> int:
         """How many tests its workers can run at once."""
-        with self._connected():
-            return sum(self._client.nthreads().values())
+        return sum(worker.threads for worker in self._workers.values() if not worker.refusal)
 
     def takes(self, job: Job) -> bool:
-        """Whether a worker has room for one more, or will have soon."""
-        if time.monotonic() - self._looked > 1:  # workers come and go
-            self._looked = time.monotonic()
-            self._room = AHEAD * self.threads
-        return len(self._running) < max(1, self._room)
+        """Whether a thread is free for it. One job is always taken, so that `wait` notices missing workers."""
+        return self._queue.fits_last_batch(job) or len(self._queue.batches) < len(self._free_threads()) or not self.busy
 
     def begin(self, job: Job) -> None:
-        """Give it out."""
-        job = replace(job, held_in=None)  # That is a path of this machine.
-        limits = (self._limits.seconds, self._limits.bytes)
-        with self._connected():
-            future = self._client.submit(_there, msgspec.json.encode(job), self._campaign, limits, pure=False)
-        self._running[future] = job
-        future.add_done_callback(self._over.put)
+        """Queue it. The next `wait` submits it."""
+        self._queue.add(job)
 
     def wait(self, seconds: float) -> Sequence[Row]:
-        """The tests that are over. Raises ConnectionError if the scheduler is gone."""
-        try:
-            future = self._over.get(timeout=seconds)
-        except Empty:
-            if self._client.status != "running":
-                raise ConnectionError(f"{self._address}: the scheduler is gone") from None
-            return []
-        status = future.status
-        if status in ("lost", "pending"):  # its worker died with the result, so Dask runs it again
-            self._over.put(future)  # a new callback would be called at once, because the future has ended before
-            time.sleep(min(seconds, LOOK))
-            return []
-        job = self._running.pop(future)
-        if status == "error":  # it killed one worker after the other
-            return [without_result(job, DIED, f"{future.exception()}")]
-        if status != "finished":
-            raise ConnectionError(f"{self._address}: the scheduler is gone, or was started anew")
+        """The tests that are over. Raises ConnectionError if the scheduler is gone, or has no workers for too long."""
+        if not self._rows:
+            self._require_workers()
+            self._step(seconds)
+        while self._warnings:
+            self._warn(self._warnings.pop(0))
+        rows, self._rows = self._rows, []
+        return rows
+
+    def _start(self) -> None:
+        """Wait until one of the present workers is ready."""
         with self._connected():
-            line, files = future.result()
-        row = msgspec.json.decode(line, type=Row)
-        if not files or job.directory is None:
-            return [row]
-        unpack(files, Path(job.directory))
-        return [replace(row, directory=job.directory)]
+            try:
+                self._client.run_on_scheduler(dask_worker.close, self._campaign)  # It unpickles each task.
+            except OSError:
+                raise
+            except Exception as error:
+                raise UsageError(f"the scheduler {self._address} {_not_installed(error)}") from None
+            self._client.subscribe_topic(TOPIC, self._events.put)
+        self._step(0)
+        while self._running and not self._free_threads():
+            self._step(TICK)
+        if self._workers and not self.threads:
+            others = f"; the other {len(self._workers) - 1} cannot run the tests either" * (len(self._workers) > 1)
+            raise UsageError(self._warnings[0] + others)
+
+    def _step(self, seconds: float) -> None:
+        if self._client.status != "running":
+            raise ConnectionError(f"{self._address}: the scheduler is gone")
+        with self._connected():
+            if time.monotonic() >= self._next_poll:
+                self._poll_workers()
+            for worker in self._free_threads()[: len(self._queue.batches)]:
+                self._submit_batch(worker, self._queue.batches.popleft())
+            with suppress(Empty):
+                self._collect(self._finished.get(timeout=seconds))
+        while not self._events.empty():
+            _, (campaign, line) = self._events.get()
+            if campaign == self._campaign:
+                self._report_early(self._decoded(line))
+
+    # Workers
+
+    def _poll_workers(self) -> None:
+        self._next_poll = time.monotonic() + POLL_SECONDS
+        present = self._client.nthreads()
+        for future, task in [*self._running.items()]:
+            if task.worker.address not in present:
+                self._retry(future, f"the worker {task.worker.address} was lost")
+        joined = [address for address in present if address not in self._workers]
+        self._workers = {each: self._workers.get(each) or _Worker(each, present[each]) for each in present}
+        for address, error in self._close_on(joined).items():
+            if error is None:
+                self._submit_setup(self._workers[address])
+            elif isinstance(error, OSError):  # It is starting or stopping. The next poll tries again.
+                del self._workers[address]
+            else:
+                self._exclude(self._workers[address], address, f"it {_not_installed(error)}")
+
+    def _close_on(self, addresses: list[str]) -> dict[str, BaseException | None]:
+        """This also shows which workers can load Splitbrain. A task that it cannot unpickle may crash a worker."""
+        if not addresses:
+            return {}
+        return dict(self._client.run(dask_worker.close, self._campaign, workers=addresses, on_error="return"))
+
+    def _free_threads(self) -> list[_Worker]:
+        """Each ready worker, once for every thread without a task."""
+        used = Counter(task.worker.address for task in self._running.values())
+        ready = (worker for worker in self._workers.values() if worker.is_ready and not worker.refusal)
+        return [worker for worker in ready for _ in range(worker.threads - used[worker.address])]
+
+    def _exclude(self, worker: _Worker, name: str, reason: str) -> None:
+        if not worker.refusal:
+            worker.refusal = reason
+            self._warnings.append(f"the worker {name} gets no tests: {reason}")
+
+    def _require_workers(self) -> None:
+        if self.threads:
+            self._without_workers_since = None
+        elif self._without_workers_since is None:
+            self._without_workers_since = time.monotonic()
+            self._warn(f"{self._address} has no usable workers; waiting up to {self._wait_for_workers:g} s for one")
+            self._demand = self._client.submit(int, pure=False)  # An adaptive cluster starts workers only for tasks.
+        elif time.monotonic() - self._without_workers_since > self._wait_for_workers:
+            raise ConnectionError(
+                f"{self._address} has no usable workers: start `dask worker {self._address}`, "
+                "or increase --wait-for-workers"
+            )
+
+    # Tasks
+
+    @cached_property
+    def _archive(self) -> Any:
+        """The bundle as a task's result. Unlike scattered data, that survives the loss of all workers."""
+        with warnings.catch_warnings(action="ignore"):  # Dask warns of large tasks.
+            return self._client.submit(bytes, self._bundle.archive, key=f"splitbrain-bundle-{self._bundle.digest}")
+
+    def _submit_setup(self, worker: _Worker, archive: Any = None) -> None:
+        worker.is_ready = False
+        self._submit(_Task(worker), dask_worker.set_up, self._setup, archive)
+
+    def _submit_batch(self, worker: _Worker, batch: Batch) -> None:
+        jobs = [replace(job, directory=_shown(job.directory), held_in=_shown(job.held_in)) for job in batch.jobs]
+        message = relocated(msgspec.json.encode(jobs), self._bundle.manifest.relocations)
+        self._submit(_Task(worker, batch), dask_worker.run_batch, self._campaign, message)
+
+    def _submit(self, task: _Task, function: Callable[..., bytes], *arguments: object) -> None:
+        future = self._client.submit(function, *arguments, workers=[task.worker.address], pure=False)
+        self._running[future] = task
+        future.add_done_callback(self._finished.put)
+
+    def _collect(self, future: Any) -> None:
+        if (task := self._running.get(future)) is None:  # Its jobs have been submitted again.
+            return
+        worker, status = task.worker, future.status
+        if status == "cancelled":
+            raise CancelledError("it has cancelled a task")
+        if status != "finished":
+            reason = repr(future.exception()) if status == "error" else f"the worker {worker.address} was lost"
+            self._retry(future, reason)
+            if status == "error":
+                self._exclude(worker, worker.address, reason)
+            elif task.batch is None:
+                self._submit_setup(worker)
+            return
+        try:
+            reply = msgspec.msgpack.decode(future.result(task.download_seconds), type=Reply)
+        except TimeoutError:  # The reply is large, or its worker has just died. The next poll tells which.
+            task.download_seconds *= 2
+            self._finished.put(future)
+            return
+        del self._running[future]
+        self._accept_rows(task.jobs, reply)
+        if reply.refusal:
+            self._exclude(worker, reply.worker, reply.refusal)
+        elif reply.needs_bundle:
+            self._submit_setup(worker, self._archive)
+        elif reply.needs_setup and worker.is_ready:
+            self._submit_setup(worker)
+        elif task.batch is None:
+            worker.is_ready = True
+
+    def _accept_rows(self, jobs: Sequence[Job], reply: Reply) -> None:
+        _store(jobs, reply)
+        for job, line in zip(jobs, reply.rows, strict=False):
+            row = _with_local_directory(self._decoded(line), job)
+            self._queue.learn(job, row)
+            self._early_rows.pop(job.number, None)
+            self._rows.append(row)
+        for job in jobs[len(reply.rows) :]:
+            self._queue.add(job)
+
+    def _retry(self, future: Any, reason: str) -> None:
+        """Give up a task and queue its jobs again. A failure in real time is kept instead, as it may not recur."""
+        task = self._running.pop(future)
+        future.release()
+        lost_workers = task.batch.lost_workers + 1 if task.batch else 0
+        for job in reversed(task.jobs):
+            is_last_try = lost_workers >= MOST_LOST_WORKERS
+            if job.number in self._early_rows and (job.alone or is_last_try):
+                known = self._early_rows.pop(job.number)
+                self._rows.append(replace(known, directory="", warnings=(f"the verdict holds, but {reason}",)))
+            elif is_last_try:
+                self._rows.append(replace(without_result(job, DIED, reason), worker=task.worker.address))
+            else:
+                self._queue.retry_alone(job, lost_workers)
+
+    def _report_early(self, row: Row) -> None:
+        """An event can arrive after the reply of its batch, and is then ignored."""
+        for job in (job for task in self._running.values() for job in task.jobs if job.number == row.number):
+            self._early_rows[job.number] = _with_local_directory(row, job)
+            self._early(self._early_rows[job.number])
+
+    def _decoded(self, line: bytes) -> Row:
+        return msgspec.json.decode(relocated(bytes(line), self._restorations), type=Row)
 
     @contextmanager
     def _connected(self) -> Iterator[None]:
         """Raise ConnectionError for any error that says that the scheduler is gone."""
         try:
             yield
-        except OSError as error:
-            raise ConnectionError(f"{self._address}: the scheduler is gone: {error}") from None
-
-    def _require_same(self, tests: Sequence[Job]) -> None:
-        ours = code_of(tests)
-        with self._connected():
-            try:
-                self._client.run_on_scheduler(_installed)  # it unpacks each task
-            except OSError:
-                raise
-            except Exception as error:
-                raise _not_installed(f"the scheduler {self._address}", error) from None
-            for worker, failure in self._client.run(_installed, on_error="return").items():
-                if failure is not None:
-                    raise _not_installed(f"the worker {worker}", failure)
-            answers = self._client.run(_code, msgspec.json.encode(tests), on_error="return")
-        for worker, theirs in answers.items():
-            if isinstance(theirs, BaseException):
-                raise UsageError(f"the worker {worker} cannot run these tests: {theirs}")
-            there = msgspec.json.decode(theirs, type=dict[str, Provenance])
-            for change in changes(ours, there):
-                raise UsageError(f"{worker}: {change.replace('was tested with other code', 'is other code there')}")
+        except RunDirectoryError:
+            raise
+        except Exception as error:  # A client that has lost its scheduler raises errors of several types.
+            if isinstance(error, OSError | CancelledError) or self._client.status != "running":
+                raise ConnectionError(f"{self._address}: the scheduler is gone: {error}") from None
+            raise
 
 
-def _not_installed(who: str, error: BaseException) -> UsageError:
-    return UsageError(f"{who} cannot load Splitbrain ({error}): install this version of splitbrain[cluster] there")
-
-
-def _installed() -> None:
-    """On the scheduler or a worker: does nothing, but cannot be unpacked without Splitbrain."""
-
-
-def _code(tests: bytes) -> bytes:
-    """On a worker: the code that it has for these tests."""
-    return msgspec.json.encode(code_of(msgspec.json.decode(tests, type=list[Job])))
-
-
-_own = threading.local()
-
-
-def _there(line: bytes, campaign: str, limits: tuple[float, int]) -> tuple[bytes, bytes]:
-    """On a worker: run a test. Returns its row, and the files of the run if it is kept.
-
-    Each thread has a process for its tests, and a new one for each campaign, whose limits and code may be others.
-    """
-    job = msgspec.json.decode(line, type=Job)
-    if getattr(_own, "campaign", None) != campaign:
-        if hasattr(_own, "pool"):
-            _own.pool.__exit__(None, None, None)
-        _own.campaign, _own.pool = campaign, Pool(1, Limits(*limits))
-    with _machine(job), tempfile.TemporaryDirectory() as directory:
-        if job.directory is not None:
-            job = replace(job, directory=f"{directory}/{RUN}")
-        rows: list[Row] = []
-        work_off([job], _own.pool, rows.append, lambda: True)
-        return as_json(rows[0]), packed(Path(rows[0].directory)) if rows[0].directory else b""
-
-
-def packed(directory: Path) -> bytes:
-    """All that is in a directory, as a compressed archive."""
-    buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode="w:gz") as archive:
-        archive.add(directory, arcname=".")
-    shutil.rmtree(directory, ignore_errors=True)
-    return buffer.getvalue()
-
-
-def unpack(files: bytes, directory: Path) -> None:
-    """Write what was packed, all of it or nothing. Raises RunDirectoryError if that cannot be."""
-    unfinished = directory.with_name(f".{directory.name}.part")
+def _connect(address: str) -> Any:
+    if not ADDRESS.fullmatch(address):
+        raise UsageError(f"--cluster is an address such as tcp://scheduler:8786, not {address!r}")
     try:
-        with tarfile.open(fileobj=io.BytesIO(files)) as archive:
-            archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Python has it from 3.11.4 on
-            archive.extractall(unfinished)
-        shutil.rmtree(directory, ignore_errors=True)  # it was cut short
-        unfinished.rename(directory)
-    except OSError as error:
-        shutil.rmtree(unfinished, ignore_errors=True)
-        raise RunDirectoryError(f"{directory}: cannot be written: {error.strerror}") from None
+        dask: Any = import_module("distributed")
+    except ImportError:
+        raise UsageError(f"--cluster needs Dask: {install_command('splitbrain[cluster]')}") from None
+    for logger in ("distributed", "distributed.client"):
+        logging.getLogger(logger).setLevel(logging.CRITICAL + 1)  # what matters is said here, in a line
+    try:
+        return dask.Client(address, timeout=PATIENCE, set_as_default=False)
+    except (OSError, ValueError) as error:
+        raise UsageError(f"{address}: no Dask scheduler answers there: {error}") from None
 
 
-@contextmanager
-def _machine(job: Job) -> Iterator[None]:
-    """Share this machine with other tests, or have it alone, whichever workers it has."""
-    if sys.platform != "linux":  # Only tests of real processes must be alone, and they need Linux.
-        yield
-        return
-    import fcntl
+def _not_installed(error: BaseException) -> str:
+    return f"cannot load Splitbrain ({error}): install this version of splitbrain[cluster] there"
 
-    with open(root().with_suffix(".lock"), "a") as file:
-        fcntl.flock(file, fcntl.LOCK_EX if job.alone else fcntl.LOCK_SH)
-        yield
+
+def _shown(path: str | None) -> str | None:
+    return path and shown_path(Path(path).resolve())
+
+
+def _store(jobs: Sequence[Job], reply: Reply) -> None:
+    """Write the run directories that these jobs have asked for."""
+    for job in jobs:
+        for path in (_shown(job.directory), _shown(job.held_in)):
+            if path is not None and path in reply.directories:
+                unpack(reply.directories[path], Path(path))
+
+
+def _with_local_directory(row: Row, job: Job) -> Row:
+    return replace(row, directory=job.directory or "") if row.directory else row

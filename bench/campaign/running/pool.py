@@ -58,6 +58,28 @@ class Limits:
     bytes: int = 4 * 1024**3
 
 
+@dataclass(frozen=True)
+class Project:
+    """The working directory of the processes, and further folders, relative to it, from which they import."""
+
+    directory: Path = Path()
+    import_path: Sequence[str] = ()
+    exports_import_path: bool = False
+
+    def search_path(self) -> str:
+        """The PYTHONPATH of the processes."""
+        return self._prepended_to(search_path())
+
+    def exported_path(self) -> str | None:
+        """The PYTHONPATH of the servers that they start."""
+        inherited = os.environ.get("PYTHONPATH")
+        return self._prepended_to(inherited) if self.exports_import_path else inherited
+
+    def _prepended_to(self, path: str | None) -> str:
+        folders = (os.path.abspath(self.directory / folder) for folder in self.import_path)
+        return os.pathsep.join(filter(None, (*folders, path)))
+
+
 class Pool:
     """So many processes, which are started when they are needed. To be used in a `with` statement, by one thread.
 
@@ -73,8 +95,10 @@ class Pool:
         limits: Limits | None = None,
         forking: Forking | None = None,
         early: Callable[[Row], None] = lambda _: None,
+        project: Project | None = None,
     ) -> None:
-        self._early = early
+        self.early = early
+        self._project = project or Project()
         self._forking = forking if sys.platform == "linux" and not sys.flags.hash_randomization else None
         self._limits = limits or Limits()
         self._free: list[_Worker] = []
@@ -89,11 +113,14 @@ class Pool:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self.kill()
+        self._selector.close()
+
+    def kill(self) -> None:
         """End them all. What runs is given up."""
         with PRESSES.held():
             for key in [*self._selector.get_map().values()]:
                 self._end(key.data)
-        self._selector.close()
 
     @property
     def busy(self) -> bool:
@@ -111,7 +138,7 @@ class Pool:
         if self._free:
             worker = self._free.pop()
         else:
-            worker = _Worker(self._forking)
+            worker = _Worker(self._forking, self._project)
             self._selector.register(worker.answers, selectors.EVENT_READ, worker)
         worker.begin(job)
         self._working.append(worker)
@@ -143,7 +170,7 @@ class Pool:
                 self._free.append(worker)
                 return row if row.tested else worker.last_row(row)
             worker.known = row
-            self._early(row)
+            self.early(row)
         if lines is not None:
             return None
         if worker not in self._working:  # somebody ended it while it had nothing to do
@@ -202,12 +229,12 @@ class _Worker:
     """The latest early row of its job."""
     _unread = b""
 
-    def __init__(self, forking: Forking | None) -> None:
+    def __init__(self, forking: Forking | None, project: Project) -> None:
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (closed in end)
         self._process: subprocess.Popen[bytes] | Forked
         with blocked():  # until it runs a test: a starting Python would show a traceback
             if forking is None:
-                self._process = _started(self._log)
+                self._process = _started(self._log, project)
             else:
                 with forking():
                     self._process = Forked(self._log)
@@ -301,15 +328,17 @@ def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
         return reader.makefile("rb")
 
 
-def _started(log: IO[bytes]) -> "subprocess.Popen[bytes]":
+def _started(log: IO[bytes], project: Project) -> "subprocess.Popen[bytes]":
     """A worker in a new Python."""
-    fixed = {"PYTHONHASHSEED": "0", "PYTHONPATH": search_path()}
-    before = msgspec.json.encode({name: os.environ.get(name) for name in fixed}).decode()
+    fixed = {"PYTHONHASHSEED": "0", "PYTHONPATH": project.search_path()}
+    for_servers = {"PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED"), "PYTHONPATH": project.exported_path()}
+    before = msgspec.json.encode(for_servers).decode()
     return subprocess.Popen(
         [sys.executable, "-m", MODULE, str(os.getpid()), before],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=log,
+        cwd=project.directory,
         env={**os.environ, **fixed},
         start_new_session=True,  # Ctrl-C is for the campaign
         creationflags=getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0),  # the same on Windows

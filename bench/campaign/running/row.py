@@ -102,6 +102,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     failed_operation: str = ""
     failed_at: int | None = None
     """The `name`, `operation` and `time` of the `Failure`."""
+    worker: str | msgspec.UnsetType = msgspec.UNSET
+    """The name and address of the Dask worker that ran it."""
 
     def as_run(self, planned: Test) -> Test:
         """The planned test with all that a search has chosen for this run."""

@@ -20,7 +20,7 @@ TAGS: Final[Mapping[Status, str]] = {"known": "skipped", "not tested": "skipped"
 """The element in the case of a cause with this status. All other causes are failures."""
 
 
-def junit(name: str, triage: Triage, *, interrupted: bool = False) -> str:
+def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: float = 0.0) -> str:
     """The file. Besides the causes, it has a green case for each kind of test with passes and no failure."""
     tally = triage.tally
     with_cause = {kind for cause in triage.causes if not is_tolerated(triage, cause) for kind in cause.kinds}
@@ -37,7 +37,7 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False) -> str:
         cases.append(case := Element("testcase", classname=plain(name), name="enough was tested"))
         SubElement(case, "failure", message=triage.objection)
     outcomes = Counter(outcome.tag for case in cases for outcome in case)
-    size = {"tests": str(len(cases)), "failures": str(outcomes["failure"]), "time": f"{tally.ended:.3f}"}
+    size = {"tests": str(len(cases)), "failures": str(outcomes["failure"]), "time": f"{seconds or tally.ended:.3f}"}
     suites = Element("testsuites", {"name": plain(name), **size})
     suite = SubElement(suites, "testsuite", {"name": plain(name), "skipped": str(outcomes["skipped"]), **size})
     suite.extend(cases)

@@ -5,6 +5,7 @@
 Requests and answers are JSON Lines. When the line ends, the server's processes are killed.
 """
 
+import os
 import socket
 import sys
 from collections import deque
@@ -41,6 +42,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     addresses: dict[str, str]
     options: dict[str, str]
     binaries: dict[str, str]
+    project: str = "."
+    """The working directory in the unpacked bundle, from which relative paths start."""
     workload: str = ""
     groups: dict[str, str] = {}
     proxies: int | None = None
@@ -110,6 +113,8 @@ def _with_assertions(answer: Answer, waiting: deque[Chunk]) -> Answer:
 
 def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, Answer]:
     """The server, with the versions of its programs and everything that keeps it from running here."""
+    directory = Path(setup.name).absolute()
+    os.chdir(setup.project)
     system = without_drivers(lambda: catalogue.system(setup.system))
     database = system.adapters.get(setup.workload, system.database)
     assert database is not None
@@ -121,7 +126,6 @@ def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, Answer]:
         except UsageError as error:
             problems.append(str(error))
     said = [] if problems else list(versions(programs, binaries).values())
-    directory = Path(setup.name).absolute()
     directory.mkdir()
     site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, 1.0)
     site = replace(site, groups=setup.groups, group_ports=ports_of(database))

@@ -1,7 +1,6 @@
 """The back end that starts the servers of a database on remote hosts, one on each."""
 
 import errno
-import os
 import time
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -29,7 +28,7 @@ from ..ssh.firewalls import Between, Firewalls, firewall_problems
 from ..ssh.reach import reach, require_none
 from ..ssh.ssh import CONNECT
 from ..ssh.tunnel import entrance
-from ..ssh.upload import archive
+from ..ssh.upload import upload_for
 from ..world import WorldRecord
 from .backend import Backend
 from .host import Answer, LinkRequest, Setup
@@ -52,8 +51,8 @@ class OnHosts(Backend):
             raise UsageError(f"each server of {system.name} needs its own host: give {len(names)} hosts, or --servers")
         if unknown := sorted(dict(test.binaries).keys() - programs_of(system.database).keys()):
             raise UsageError(f"--binary: {system.name} has no program {unknown[0]!r}")
-        module = os.path.basename(test.system.rpartition(":")[0]).removesuffix(".py")
-        code = archive(system, module, type(system.database).__module__)
+        code = upload_for(test, system)
+        self._relocations = code.bundle.manifest.relocations
         with ExitStack() as stack:
             agents, problems = reach(hosts[: len(names)], test.remote, code)
             self._agents = dict(zip(names, agents, strict=False))
@@ -110,7 +109,8 @@ class OnHosts(Backend):
         options = {option: values[0] for option, values in system.options.items()} | dict(test.options)
         answer = line.ask(
             Setup(
-                system=test.system,
+                system=self._relocations.get(test.system, test.system),
+                project=agent.project,
                 name=name,
                 addresses=addresses,
                 options=options,

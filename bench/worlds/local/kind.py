@@ -12,8 +12,8 @@ from ..world import World
 def _open(setting: Setting) -> AbstractContextManager[World]:
     from .world import LocalWorld  # It needs Linux.
 
-    test, system, logs, remote = setting.test, setting.system, setting.logs, setting.test.remote
-    if remote is None:
+    test, system, logs = setting.test, setting.system, setting.logs
+    if test.remote is None:
         return LocalWorld(test, setting.deployment, system.fault_model, logs, setting.capture)
     from .on_hosts import Hosts  # paramiko is an extra
 
@@ -22,7 +22,7 @@ def _open(setting: Setting) -> AbstractContextManager[World]:
         setting.deployment,
         system.fault_model,
         logs,
-        machines=lambda servers, _: Hosts(remote, system, servers, test.network, logs),
+        machines=lambda servers, _: Hosts(test, system, servers, logs),
     )
 
 

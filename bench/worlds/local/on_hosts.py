@@ -10,13 +10,14 @@ from pathlib import Path
 from splitbrain.errors import UsageError
 from splitbrain.systems.system import System
 
-from ...definition.hosts import Host, Remote, parse_host
+from ...definition.hosts import Host, parse_host
+from ...definition.test import Test
 from ..processes.networks.channel import End, LostError
 from ..processes.networks.network import Network
 from ..ssh.agent_connection import RemoteAgent
 from ..ssh.firewalls import Between, Firewalls, firewall_problems
 from ..ssh.reach import reach, require_none
-from ..ssh.upload import archive
+from ..ssh.upload import upload_for
 from .machines import PROGRAM, log_name
 
 
@@ -28,11 +29,13 @@ class Hosts:
 
     elsewhere = True
 
-    def __init__(self, remote: Remote, tested: System, servers: Sequence[str], network: str, logs: Path | None) -> None:
+    def __init__(self, test: Test, tested: System, servers: Sequence[str], logs: Path | None) -> None:
+        remote, network = test.remote, test.network
+        assert remote is not None
         hosts = [parse_host(text) for text in dict.fromkeys(remote.hosts)][: len(servers)]
         if not hosts:
             raise UsageError("--world remote needs hosts: give --host user@host:port, or --hosts FILE")
-        code = archive(tested)
+        code = upload_for(test, tested)
         self.agents: list[RemoteAgent] = []
         self._temporary = None if logs is not None else Path(tempfile.mkdtemp(prefix="splitbrain-logs-"))
         self._logs = logs or self._temporary or Path()
@@ -125,7 +128,7 @@ class RemoteProcess:
         self._agent = agent
         self._name = name
         self.line: End = agent.line(name)
-        agent.tell("spawn", id=name, module=PROGRAM, log=log)
+        agent.tell("spawn", id=name, module=PROGRAM, log=log, directory=agent.project)
         if agent.lost:
             raise LostError(agent.lost)
 

@@ -3,6 +3,7 @@
 from importlib.util import find_spec
 
 from splitbrain.errors import UsageError
+from splitbrain.support.installation import install_command
 
 if find_spec("paramiko") is None:
-    raise UsageError("--world remote needs paramiko: pip install 'splitbrain[remote]'")
+    raise UsageError(f"--world remote needs paramiko: {install_command('splitbrain[remote]')}")

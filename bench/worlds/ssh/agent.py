@@ -13,6 +13,7 @@ import base64
 import contextlib
 import fcntl
 import glob
+import hashlib
 import importlib.util
 import json
 import os
@@ -36,6 +37,8 @@ FORGOTTEN = 600.0
 """Seconds after which a directory whose agent does not live is removed."""
 AT_ONCE = 1 << 16
 CODE, ARCHIVE, LOCK = "code", "code.zip", "lock"
+BUNDLE, BUNDLE_ARCHIVE = "bundle", "bundle.zip"
+CACHED_BUNDLES = 4
 PATIENCE = 10.0
 """Seconds that nft may take to answer. It takes milliseconds."""
 
@@ -59,6 +62,7 @@ class Agent:
         self.selector.register(0, selectors.EVENT_READ, None)
         self.arrived = bytearray()
         self.firewall: Firewall | None = None
+        self.import_path = [os.path.abspath(CODE)]
         self.spoken = time.monotonic()
 
     def run(self) -> None:
@@ -138,10 +142,32 @@ class Agent:
     def do_clock(self) -> int:
         return time.monotonic_ns()
 
-    def do_spawn(self, id: str, module: str, log: str, tidies: bool = False) -> None:
+    def do_unpack(self, digest: str, directory: str, import_path: list[str]) -> bool:
+        """Unpack the bundle with this hash, which was uploaded now or is cached. False if there is none."""
+        cached = os.path.join(bundle_cache(), digest + ".zip")
+        if os.path.exists(BUNDLE_ARCHIVE):
+            os.replace(shutil.move(BUNDLE_ARCHIVE, f"{cached}.{os.getpid()}"), cached)
+        if not os.path.exists(cached):
+            return False
+        with open(cached, "rb") as file:
+            if hashlib.file_digest(file, "sha256").hexdigest() != digest:
+                return False
+            with zipfile.ZipFile(file) as archive:
+                for entry in archive.infolist():
+                    os.chmod(archive.extract(entry, BUNDLE), (entry.external_attr >> 16) & 0o755)
+        with contextlib.suppress(OSError):  # Another agent may be removing them too.
+            os.utime(cached)
+            for old in sorted(glob.glob(os.path.join(bundle_cache(), "*.zip")), key=os.path.getmtime)[:-CACHED_BUNDLES]:
+                os.unlink(old)
+        directory = os.path.abspath(os.path.join(BUNDLE, directory))
+        os.makedirs(directory, exist_ok=True)
+        self.import_path += [os.path.normpath(os.path.join(directory, each)) for each in import_path]
+        return True
+
+    def do_spawn(self, id: str, module: str, log: str, tidies: bool = False, directory: str = ".") -> None:
         mine, its = socket.socketpair()
         os.makedirs("logs", exist_ok=True)
-        environment = dict(os.environ, PYTHONPATH=os.path.abspath(CODE))
+        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(self.import_path)}
         with its, open(os.path.join("logs", log), "ab") as output:
             process = subprocess.Popen(
                 [sys.executable, "-m", module, str(its.fileno())],
@@ -150,6 +176,7 @@ class Agent:
                 stderr=output,
                 pass_fds=[its.fileno()],
                 start_new_session=True,
+                cwd=directory,
                 env=environment,
             )
         mine.setblocking(False)
@@ -283,6 +310,15 @@ def lacks() -> str:
         names = " ".join(absent)
         return f"{sys.executable} has no {names}: run there: {sys.executable} -m pip install {names}"
     return ""
+
+
+def bundle_cache() -> str:
+    """A private folder that outlasts the agent. If somebody else has taken its name, nothing is cached."""
+    path = os.path.join(os.path.dirname(os.getcwd()), f"splitbrain-bundles-{os.getuid()}")
+    with contextlib.suppress(FileExistsError):
+        os.mkdir(path, 0o700)
+    status = os.lstat(path)
+    return path if status.st_uid == os.getuid() and not status.st_mode & 0o077 else os.getcwd()
 
 
 def forget(mine: str) -> None:

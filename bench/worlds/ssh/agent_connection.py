@@ -1,6 +1,7 @@
 """The bench's side of an agent (agent.py): one host, one connection, JSON Lines."""
 
 import base64
+import io
 import json
 import queue
 import secrets
@@ -21,11 +22,13 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.database import dial
 
 from ...definition.hosts import Host, Remote
+from ..bundle import Bundle
 from ..processes.networks.channel import GarbledError, LostError
 from . import agent
 from .server_connection import Line
 from .ssh import CONNECT, connect
 from .tunnel import tunnel
+from .upload import Upload
 
 ANSWER: Final = 30.0
 """Seconds that an agent may take to start, or to answer."""
@@ -69,8 +72,10 @@ class RemoteAgent:
     lost. Raises UsageError if it cannot be started.
     """
 
-    def __init__(self, host: Host, remote: Remote, archive: bytes) -> None:
+    def __init__(self, host: Host, remote: Remote, upload: Upload) -> None:
         self.host = host
+        self.project = "."
+        """The working directory in the unpacked bundle, relative to the agent's own."""
         self.lost = ""
         self.silence = SILENCE
         self._lines: dict[str, Line] = {}
@@ -88,7 +93,7 @@ class RemoteAgent:
             if isinstance(transport.sock, socket.socket):
                 self.address, self.seen_from = transport.sock.getpeername()[0], transport.sock.getsockname()[0]
             self.directory = PLACE + secrets.token_hex(8)
-            self._upload(archive)
+            self._upload(upload.installed)
             self._channel = transport.open_session(timeout=CONNECT)
             self._channel.settimeout(ANSWER)
             self._channel.exec_command(f"exec {shlex.quote(remote.python)} {self.directory}/agent.py")
@@ -106,6 +111,8 @@ class RemoteAgent:
             thread.start()
         try:
             self.offset = self._measure()
+            if upload.bundle.manifest.files:
+                self._install(upload.bundle)
         except LostError as error:
             self.close()
             raise UsageError(str(error)) from None
@@ -213,6 +220,25 @@ class RemoteAgent:
                 with files.open(f"{self.directory}/{name}", "wb") as file:
                     file.set_pipelined(True)
                     file.write(data)
+
+    def _install(self, bundle: Bundle) -> None:
+        """Have the agent unpack the bundle. It is sent only if the host has no intact copy. Raises LostError."""
+        manifest = bundle.manifest
+        place = {"digest": bundle.digest, "directory": manifest.working_directory, "import_path": manifest.import_path}
+        self.silence = ANSWER  # The agent is silent while it unpacks.
+        answer = self.ask("unpack", bool | dict[str, str], **place)
+        if answer is False:
+            try:
+                with self._files() as files:
+                    files.putfo(io.BytesIO(bundle.archive), f"{self.directory}/{agent.BUNDLE_ARCHIVE}")
+            except (OSError, EOFError, paramiko.SSHException) as error:
+                raise LostError(f"{self.host}: the bundle cannot be uploaded: {error}") from None
+            answer = self.ask("unpack", bool | dict[str, str], **place)
+        if answer is not True:
+            reason = answer.get("error") if answer else "it has arrived damaged"
+            raise LostError(f"{self.host}: the bundle cannot be unpacked: {reason}")
+        self.silence = SILENCE
+        self.project = f"{agent.BUNDLE}/{manifest.working_directory}"
 
     def _greeting(self, remote: Remote) -> Said:
         """What the agent says first."""

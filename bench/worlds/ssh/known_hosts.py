@@ -27,9 +27,19 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
     """The keys that `lines` have for one host. Lines that cannot be read are passed over, as ssh does.
 
     `name` is the host as these files write it, `principal` as its certificate does. Errors name the `file`.
+    The two flags stand for StrictHostKeyChecking. A new key that is accepted is added to the file, as ssh does.
     """
 
-    def __init__(self, name: str, principal: str, lines: Iterable[str], file: str) -> None:
+    def __init__(
+        self,
+        name: str,
+        principal: str,
+        lines: Iterable[str],
+        file: str,
+        accepts_new: bool = False,
+        accepts_changed: bool = False,
+    ) -> None:
+        self._name, self._accepts_new, self._accepts_changed = name, accepts_new, accepts_changed
         self._principal = principal
         self._file = file
         self._keys: dict[str, dict[bytes, str]] = {"": {}, AUTHORITY: {}, REVOKED: {}}
@@ -59,6 +69,14 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
         if self._keys[REVOKED].keys() & {key.asbytes(), signer}:
             raise UntrustedError(f"its key is revoked in {self._file}: give the host a new key")
         if key.asbytes() in self._keys[""] or signer in self._keys[AUTHORITY]:
+            return
+        if self._accepts_new and not self._keys[""]:
+            with suppress(OSError), open(self._file, "a+", encoding="utf-8", errors="replace") as file:
+                file.seek(0)
+                separator = "" if file.read()[-1:] in ("", "\n") else "\n"
+                file.write(f"{separator}{self._name} {key.get_name()} {key.get_base64()}\n")
+            return
+        if self._accepts_changed:
             return
         if self._keys[""]:
             raise UntrustedError(f"its key is not the one in {self._file}: if it may have changed, correct that file")

@@ -7,9 +7,10 @@ from splitbrain.errors import UsageError
 
 from ...definition.hosts import Host, Remote
 from .agent_connection import RemoteAgent
+from .upload import Upload
 
 
-def reach(hosts: Sequence[Host], remote: Remote, code: bytes) -> tuple[list[RemoteAgent], list[str]]:
+def reach(hosts: Sequence[Host], remote: Remote, code: Upload) -> tuple[list[RemoteAgent], list[str]]:
     """Start an agent on all hosts at once. Returns the agents that run, and the problems of the other hosts."""
 
     def start(host: Host) -> RemoteAgent | str:

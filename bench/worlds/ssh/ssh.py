@@ -16,6 +16,7 @@ from splitbrain.systems.database import dial
 
 from ...definition.hosts import SSH, Host, Remote
 from .known_hosts import KnownHost, UntrustedError
+from .login import Login
 from .ssh_config import Route, route_to
 
 MOST_JUMPS: Final = 8
@@ -57,7 +58,7 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
         client.close()
         reason = getattr(error, "strerror", None) or getattr(error, "text", None) or error
         raise UsageError(f"{host}: cannot be reached{f' through {jumps[-1]}' if jumps else ''}: {reason}") from None
-    identities: Any = [*filter(None, [remote.identity]), *route.identities]
+    login: Any = Login(route, remote.identity, only_identities=remote.identity is not None and depth == 0)
     try:
         client.connect(
             route.name,
@@ -65,9 +66,7 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
             route.user,
             sock=end,
             transport_factory=None if known is None else known.transport,
-            key_filename=identities,
-            allow_agent=remote.identity is None or depth > 0,
-            look_for_keys=not identities,
+            auth_strategy=login,
             timeout=CONNECT,
             banner_timeout=CONNECT,
             auth_timeout=CONNECT,
@@ -107,7 +106,9 @@ def _known(remote: Remote, route: Route) -> KnownHost:
                 raise UsageError(f"--known-hosts {file}: cannot be read: {error.strerror or error}") from None
     principal = route.key_alias or route.name
     name = principal if route.key_alias or route.port == SSH else f"[{route.name}]:{route.port}"
-    return KnownHost(name, principal, lines, files[0])
+    if remote.known_hosts is not None:
+        return KnownHost(name, principal, lines, files[0])
+    return KnownHost(name, principal, lines, files[0], route.accepts_new_keys, route.accepts_changed_keys)
 
 
 class _Anybody(paramiko.MissingHostKeyPolicy):
@@ -128,8 +129,7 @@ def _reason(error: Exception, remote: Remote, route: Route, logging_in: bool) ->
         case TimeoutError() | EOFError() if not route.command:
             return f"it does not answer as SSH within {CONNECT:g} s"
         case _ if logging_in or isinstance(error, paramiko.AuthenticationException):
-            ignored = f" ({' and '.join(route.ignored)} in ~/.ssh/config cannot be followed)" if route.ignored else ""
-            return f"it refuses all keys for {route.user}{ignored}: use ssh-add, --identity, or another user"
+            return f"it refuses all keys for {route.user}: use ssh-add, --identity, or another user"
         case _ if route.command:
             return f"cannot be reached by its ProxyCommand: try `{route.command}`"
         case _:

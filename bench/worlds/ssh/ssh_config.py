@@ -30,7 +30,6 @@ NEED_SSH: Final = ("include", "match", "canonicalizehostname")
 """The keywords that only ssh can follow."""
 PROXIES: Final = {"proxycommand", "proxyjump"}
 """The first of them that applies to a host counts, even if it is `none`."""
-IGNORED: Final = ("IdentityAgent", "CertificateFile")
 
 Settings = dict[str, list[str]]
 """The values of each keyword in lower case."""
@@ -49,8 +48,12 @@ class Route:
     key_alias: str | None
     jumps: list[Host]
     command: str | None
-    ignored: list[str]
-    """The settings for the login that ssh would follow, and Splitbrain does not."""
+    certificates: list[str]
+    agent: str | None
+    """The path of ssh-agent's socket."""
+    identities_only: bool
+    accepts_new_keys: bool
+    accepts_changed_keys: bool
 
 
 def route_to(host: Host) -> Route:
@@ -66,6 +69,7 @@ def route_to(host: Host) -> Route:
     known = first.get("userknownhostsfile", "~/.ssh/known_hosts"), first.get("globalknownhostsfile", "")
     jumps = _expanded(first.get("proxyjump", ""), tokens).split(",")
     identities = _paths((each for each in settings.get("identityfile", ()) if each != "none"), tokens)
+    is_unchecked = first.get("stricthostkeychecking", "").lower() in ("no", "off", "false")
     return Route(
         name=name,
         port=int(port),
@@ -74,7 +78,11 @@ def route_to(host: Host) -> Route:
         known_hosts=_paths(re.split(r" (?=[/~%$])", " ".join(known).strip()), tokens),
         key_alias=first.get("hostkeyalias"),
         jumps=[_jump_host(each.strip().removeprefix("ssh://")) for each in jumps if each],
-        ignored=[keyword for keyword in IGNORED if keyword.lower() in first],
+        certificates=_paths(settings.get("certificatefile", ()), tokens),
+        agent=_agent(settings.get("identityagent", ["SSH_AUTH_SOCK"])[0], tokens),
+        identities_only=first.get("identitiesonly", "").lower() in ("yes", "true"),
+        accepts_new_keys=is_unchecked or first.get("stricthostkeychecking") == "accept-new",
+        accepts_changed_keys=is_unchecked,
         command=_expanded(first.get("proxycommand", ""), tokens) or None,
     )
 
@@ -87,6 +95,12 @@ def matches(name: str, patterns: Iterable[str]) -> bool:
         if re.fullmatch(re.escape(pattern.removeprefix("!")).replace(r"\*", ".*").replace(r"\?", "."), name)
     ]
     return bool(fitting) and not any(pattern.startswith("!") for pattern in fitting)
+
+
+def _agent(setting: str, tokens: Mapping[str, str]) -> str | None:
+    if setting == "SSH_AUTH_SOCK":
+        return os.environ.get(setting)
+    return None if setting == "none" else _paths([setting], tokens)[0]
 
 
 def _jump_host(text: str) -> Host:

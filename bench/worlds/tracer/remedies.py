@@ -1,5 +1,6 @@
 """Says how to allow the tracer on a machine that forbids something that it needs."""
 
+import os
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -26,6 +27,8 @@ def remedy(obstacle: str, root: Path = Path("/")) -> str:
     ]
     sysctl = f"run `sudo sysctl {' '.join(wrong)}`" if wrong else ""
     if options := _options_of_container(root):
+        if os.environ.get("GITLAB_CI"):  # Its runners cannot pass `systempaths`.
+            return "use a GitLab runner with `privileged = true`, or a shell runner" + (sysctl and f", and {sysctl}")
         return f"start the container with `{options}`" + (sysctl and f", and on its host {sysctl}")
     in_docker = f"in Docker, start the container with `{DOCKER}`"
     if "ptrace" in obstacle:

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
 from splitbrain.errors import UsageError
+from splitbrain.support.installation import install_command
 
 from ...database import Connection, Database, Program, Site
 from ..declare import unequal
@@ -22,7 +23,7 @@ class PySyncObj(Database):
 
     def prepare(self, site: Site) -> None:
         if importlib.util.find_spec("pysyncobj") is None:
-            raise UsageError("there is no pysyncobj here: pip install pysyncobj")
+            raise UsageError(f"there is no pysyncobj here: {install_command('pysyncobj')}")
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         members = [f"{one.address}:{PEERS}" for one in (site, *site.others)]

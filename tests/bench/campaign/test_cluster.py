@@ -14,14 +14,16 @@ from operator import itemgetter
 from pathlib import Path
 
 import pytest
+from dask_cluster import LOOPBACK
 from killable import CYCLES, DIRECTORY, begin, require_complete, wait_for_a_moment
 from traced import needs_tracer
 
 from splitbrain import Test
-from splitbrain.bench.campaign.running import dask_pool
+from splitbrain.bench.campaign.running import dask_messages, dask_pool
 from splitbrain.bench.campaign.running.job import Job
 from splitbrain.bench.campaign.running.pool import Limits
 from splitbrain.bench.cli import main
+from splitbrain.bench.worlds.bundle import bundle_of
 
 distributed = pytest.importorskip("distributed")
 
@@ -32,7 +34,7 @@ def address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.Fix
     monkeypatch.chdir(tmp_path)
     Path("without").mkdir()
     Path("without/splitbrain.py").write_text("raise ModuleNotFoundError('No module named splitbrain')")
-    here = ["--host", "127.0.0.1", "--dashboard-address", "127.0.0.1:0", "--scheduler-file", "scheduler.json"]
+    here = [*LOOPBACK, "--scheduler-file", "scheduler.json"]
     with ExitStack() as stack, open("log", "w") as log:
         for role in (["scheduler", "--port", "0"], ["worker", "--nthreads", "1"]):
             command = [sys.executable, "-m", "dask", *role, *here]
@@ -101,9 +103,11 @@ def test_a_result_that_is_lost_with_its_worker_is_computed_again(address: str) -
     job = Job(test=Test(system="ping_pong", faults="none"))
     with (
         distributed.Client(address, set_as_default=False) as client,
-        dask_pool.Cluster(address, Limits(300, 1 << 31), [job]) as cluster,
+        dask_pool.Cluster(address, Limits(300, 1 << 31), [job], bundle_of([job.test]), 300) as cluster,
     ):
         cluster.begin(job)
+        while not any(task.batch for task in cluster._running.values()):
+            assert not cluster.wait(0)
         (future,) = cluster._running
         future.result()
         for worker in client.run(os.getpid).values():
@@ -140,7 +144,7 @@ def test_files_come_back_whole_also_by_the_tarfile_of_python_3_11_2(
     data.mkdir(parents=True)
     (data / "log").write_text("all of it")
     (data / "latest").symlink_to(data / "log")
-    dask_pool.unpack(dask_pool.packed(made), tmp_path / "run")
+    dask_messages.unpack(dask_messages.packed(made), tmp_path / "run")
     assert (tmp_path / "run" / "data" / "log").read_text() == "all of it"
     assert (tmp_path / "run" / "data" / "latest").readlink() == data / "log"
     assert not made.exists()

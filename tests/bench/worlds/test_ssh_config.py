@@ -27,7 +27,10 @@ PLAIN = {
     "Host db1\n User me\n ProxyJump %r@jump:23": {"jumps": [parse_host("me@jump:23")]},
     "Host db1\n ProxyJump me@[::1]:2222": {"jumps": [Host("me", "::1", 2222)]},
     "IdentityFile ~/.ssh/key_%l": {"identities": [f"HOME/.ssh/{OF_MACHINE}"]},
-    "IdentityAgent ~/agent.sock\nCertificateFile ~/cert": {"ignored": ["IdentityAgent", "CertificateFile"]},
+    "IdentityAgent /agent.sock\nCertificateFile /%r\nUser me": {"agent": "/agent.sock", "certificates": ["/me"]},
+    "IdentityAgent none\nIdentitiesOnly yes": {"agent": None, "identities_only": True},
+    "StrictHostKeyChecking no": {"accepts_new_keys": True, "accepts_changed_keys": True},
+    "StrictHostKeyChecking accept-new": {"accepts_new_keys": True, "accepts_changed_keys": False},
     "IdentityFile ${HOME}/.ssh/%h.key\nIdentityFile ~/absent": {"identities": ["HOME/.ssh/db1.key"]},
 }
 ADVANCED = {

@@ -1,0 +1,31 @@
+"""Runs a stored test on the present date if its own date keeps the system from working.
+
+A run stores the date of its simulated clocks. A certificate that has been renewed since is not yet valid on that date.
+"""
+
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError, UsageError
+
+from .definition.dates import SEEDED, usual_date
+from .definition.test import Test
+from .run import RunResult
+
+
+def with_date_fallback(run: Callable[[Test], RunResult], test: Test, note: Callable[[str], None]) -> RunResult:
+    """A failure on the stored date is always returned as it is."""
+    present = usual_date()
+    if SEEDED in (test.date, present) or test.date >= present:
+        return run(test)
+    try:
+        result = run(test)
+    except (ContractError, UsageError):
+        problem = "the system did not start"
+    else:
+        if result.found_by or result.was_stopped or not result.record.tested or result.record.tested.succeeded:
+            return result
+        problem = "no operation succeeded"
+    note(f"{problem} on the stored date {test.date}; trying {present}, in case a certificate was renewed")
+    return run(replace(test, date=present))
