@@ -12,18 +12,21 @@ from splitbrain.systems import large_values
 
 from ..definition.catalogue import STALE_READS
 from ..definition.test import Test
+from ..driving.fault_phase import contacts_of
 from ..driving.preparation import resolve
 from ..driving.replay_command import command
 
 
 def stale_read_hint(test: Test, violation: Violation | None) -> list[Line]:
-    """The line with the command for that search, if the system has replicas and serves the workload."""
-    if violation is None or violation.kind not in (STALE, UNDECIDED) or test.servers < 2 or test.requests:
+    """The line with the command for that search, if clients ask several servers and the system serves the workload."""
+    if violation is None or violation.kind not in (STALE, UNDECIDED) or test.requests:
         return []
     options = tuple(each for each in test.options if each != (large_values.OPTION, "large"))
     with suppress(SplitbrainError):
-        tolerant = replace(test, workload=STALE_READS, plan=None, options=options)
-        resolve(tolerant)
+        tolerant = replace(test, workload=STALE_READS, plan=None, options=options, heal_on_violation=False)
+        system, _ = resolve(tolerant)
+        if len({*contacts_of(test, system)}) < 2:
+            return []
         if "splitbrain run" in (words := command(tolerant)):  # not a line of Python
             return [Line(f"If stale reads are by design, look for lost writes: {words} --until-failure", "command")]
     return []

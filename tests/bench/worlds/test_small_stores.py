@@ -134,6 +134,7 @@ def test_a_stale_read_suggests_the_tolerant_workload():
 
     assert "--workload stale_reads" in hint("lagging_store:correct", "stale read")[0].text
     assert not hint("lagging_store:correct", "lost write")
+    assert not hint("lagging_store:grouped", "stale read")
     assert not hint("raft", "stale read")
 
 

@@ -1,0 +1,25 @@
+"""Takes apart the message of a crash, which is stored as one line with the end of the server's log in it."""
+
+import re
+from typing import Final
+
+_SEPARATOR: Final = " | "
+_EXCEPTION: Final = re.compile(r"^[\w.$]*(Error|Exception)(:|$)|\bwhat\(\): |^(panic|fatal error): ")
+_FATAL: Final = re.compile(r"\b(fatal|panic\w*|critical|error|exception|assert\w*|failed|corrupt\w*)\b", re.IGNORECASE)
+
+
+def split_log(message: str) -> tuple[str, list[str]]:
+    """The message without its log, and the lines of that log. A single line stays in the message."""
+    ending, _, log = message.partition(": ")
+    return (f"{ending}:", log.split(_SEPARATOR)) if _SEPARATOR in log else (message, [])
+
+
+def with_fatal_line(message: str) -> str:
+    """The message with one line of its log: the last exception, or else the last error, or else the last line.
+
+    >>> with_fatal_line('n1 ended by itself, with code 1: File "a.py", line 7 | seek(n) | OSError: [Errno 22] Invalid')
+    'n1 ended by itself, with code 1: OSError: [Errno 22] Invalid'
+    """
+    ending, lines = split_log(message)
+    errors = [*filter(_EXCEPTION.search, lines)] or [*filter(_FATAL.search, lines)] or lines
+    return f"{ending} {errors[-1]}" if errors else message
