@@ -7,6 +7,7 @@ from typing import Final
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.reports import digest
+from splitbrain.reports.crash_text import with_fatal_line
 from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.judged_run import JudgedRun, shrinkage
 from splitbrain.reports.record import RunRecord
@@ -31,6 +32,8 @@ from .stale_read_hint import stale_read_hint
 from .terminal import Reporter, announce, reporter, rows, show, shown_path, table_width
 from .verbosity import verbosity
 
+WARNING_ROWS: Final = 4
+"""Warnings get so many rows even beside a long verdict, because they may say that a pass means little."""
 ADVICE: Final = {
     "vacuous": "This run tested too little. Make `--faults none` pass, then try a longer --time or --timeout.",
     "inert": "This run tested no fault. Try a longer --time, a higher --rate, or other --faults.",
@@ -75,6 +78,8 @@ def run_and_show(
         elif not told and result.found_by and kind_of_test(test).repeatable:
             with progress.silent():
                 verdict = headline(result.record)
+                if result.grade == "crashed":  # Its log follows, line by line.
+                    verdict = Line(with_fatal_line(verdict.text))
                 announce(verdict.text)
                 spare += rows(verdict)
         progress.label = label if verbose else f"{label} is {result.record.grade}"
@@ -140,7 +145,7 @@ def brief(
     room = screen - spare - sum(map(rows, end))
     warnings = (*(text for text in record.warnings if not text.startswith(EXCUSED)), *warnings)
     if shown.violation is None:
-        return [*digest.warning_lines(warnings, room, rows), *end]
+        return [*digest.warning_lines(warnings, max(room, WARNING_ROWS), rows), *end]
     sizes = [] if shown.size == results.size else [Line(f"{shrinkage(shown.size, results.size)}:", "dim")]
     warned = digest.warning_lines(warnings, 3, rows)
     room -= sum(map(rows, (*sizes, *warned))) + 1
