@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 from contextlib import contextmanager
@@ -78,6 +79,7 @@ def test_a_late_worker_tests_the_campaigns_build_and_then_the_next_one(project, 
     assert json.loads(splitbrain(project, "replay", "--json").stdout)["same"]
 
     build(project / "kvd", fixed=True)
+    shutil.rmtree(project / "runs")  # Otherwise the search would avoid the known crash point.
     caches = []
     for name in ("rebuilt", "unchanged"):
         with campaign(project, cluster, *ONE_RUN, system=str(project / "kv.py"), name=name) as running:
