@@ -63,7 +63,10 @@ class Coordinator(Node):
         newest = max((job.number for job in self.jobs if job.client == src), default=-1)
         if msg.number > newest:
             self.jobs = {job: work for job, work in self.jobs.items() if job.client != src}
-            self.jobs[Job(src, msg.number)] = Work(msg)
+            job = Job(src, msg.number)
+            self.jobs[job] = Work(msg)
+            if not msg.documents:  # Its reduce tasks would wait forever for a map task's output.
+                self.finish(ctx, job, self.jobs[job])
 
     # Workers
 

@@ -95,6 +95,7 @@ class Agreement(Node):
             self.acceptors[int(key.removeprefix("acceptor/"))] = Acceptor(*storage.get(key))  # type: ignore[misc]
         for key in storage.keys("decided/"):
             self.decided[int(key.removeprefix("decided/"))] = storage.get(key)  # type: ignore[assignment]
+        self.needless = dict.fromkeys(self.peers, storage.get("forgotten", -1))  # type: ignore[arg-type]
         self.needless[ctx.id] = storage.get("done", -1)  # type: ignore[assignment]
         self.highest = max((*self.acceptors, *self.decided), default=-1)
 
@@ -240,7 +241,13 @@ class Agreement(Node):
             self.forget(ctx)
 
     def forget(self, ctx: Context) -> None:
-        """Forget the instances that nobody needs."""
+        """Forget the instances that nobody needs.
+
+        The bound is stored first. Otherwise a restarted peer would take a forgotten instance for a new one.
+        """
+        if self.min - 1 != ctx.storage.get("forgotten", -1):
+            ctx.storage.put("forgotten", self.min - 1)
+            ctx.storage.sync()
         tables: tuple[tuple[str, Mapping[int, object]], ...] = (("acceptor", self.acceptors), ("decided", self.decided))
         for name, table in tables:
             for instance in [instance for instance in table if instance < self.min]:

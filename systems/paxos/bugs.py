@@ -147,6 +147,13 @@ class RestoresAnything(PaxosReplica):
         self.save(ctx)
 
 
+class LeaderCatchesUp(PaxosReplica):
+    """Accepts a late `Chosen` or `Snapshot` while it leads."""
+
+    def may_catch_up(self) -> bool:
+        return True
+
+
 class ReadsLocally(Server):
     """Answers reads from the leader's own state."""
 
@@ -326,6 +333,14 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
                 "snapshot-without-duplicates",
                 "Snapshots leave out the duplicate table: after a restart a repeated command takes effect again (MIT "
                 "6.5840, lab 4C: snapshots must hold the duplicate table).",
+            ),
+        ),
+        (
+            partial(Server, replica=LeaderCatchesUp),
+            Bug(
+                "leader-catches-up",
+                "A deposed leader learns a chosen command from a late response, and its next heartbeat makes a "
+                "follower execute a different one (this store, up to Splitbrain 0.7).",
             ),
         ),
     )

@@ -388,16 +388,26 @@ class PaxosReplica(Node):
             ctx.send(src, Snapshot(self.executed, self.machine.snapshot()))
 
     def on_Chosen(self, ctx: Context, src: str, msg: Chosen) -> None:
+        if not self.may_catch_up():
+            return
         for slot, command in enumerate(msg.commands, msg.slot):
             if slot > self.executed:
                 self.chosen[slot] = command
         self.execute(ctx)
 
     def on_Snapshot(self, ctx: Context, src: str, msg: Snapshot) -> None:
-        if msg.slot > self.executed:
+        if msg.slot > self.executed and self.may_catch_up():
             self.restore(msg)
             self.execute(ctx)
             self.save(ctx)
+
+    def may_catch_up(self) -> bool:
+        """Whether it may learn chosen commands from another replica.
+
+        A leader must not. Its heartbeats tell followers that its own proposals were chosen up to `executed`. If it was
+        deposed without knowing it, another command may have been chosen in such a slot.
+        """
+        return not self.leading
 
     def restore(self, snapshot: Snapshot) -> None:
         """Take over the state after a slot. The slots up to it are settled."""

@@ -8,12 +8,9 @@ import msgspec
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 
-from ..key_value import KeyValueClient, Request, scalar
+from ..key_value import KeyValueClient, Reply, Request, scalar
 from ..node import Context, Node
-from .server import Server
-
-FEWEST = 3
-"""The group is never made smaller than this."""
+from .server import FEWEST, REJECTED, Server
 
 
 class Administrator(KeyValueClient):
@@ -29,6 +26,14 @@ class Administrator(KeyValueClient):
         self.count += 1
         self.op, self.request = op, Request((ctx.epoch << 32) + self.count, op.f, None, scalar(op.input))
         self.ask(ctx)
+
+    def on_Reply(self, ctx: Context, src: str, msg: Reply) -> None:
+        if msg.output != REJECTED:
+            super().on_Reply(ctx, src, msg)
+        elif self.op is not None and self.request is not None and msg.number == self.request.number:
+            ctx.complete(self.op, "fail", error=f"the group needs at least {FEWEST} members")
+            ctx.cancel_timer("retry")
+            self.op = self.request = None
 
 
 class Opinion(msgspec.Struct, frozen=True):

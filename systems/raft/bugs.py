@@ -161,6 +161,13 @@ class OverlappingChanges(RaftReplica):
         return self.first <= self.commit
 
 
+class LeavesTooSoon(RaftReplica):
+    """Stops standing for election as soon as its removal is in its log."""
+
+    def may_stand(self) -> bool:
+        return self.me in self.log.members
+
+
 class ChangesTooSoon(RaftReplica):
     """Changes the members before anything of its own term is committed."""
 
@@ -378,6 +385,14 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
                 "changes-too-soon",
                 "A new leader changes the members before an entry of its own term is committed: an earlier leader's "
                 "change may be in force, too (Ongaro, 2015: the bug in single-server membership changes).",
+            ),
+        ),
+        (
+            partial(Server, replica=LeavesTooSoon),
+            Bug(
+                "leaves-too-soon",
+                "A leader whose own removal is uncommitted neither stands for election nor votes for a shorter log, "
+                "so elections deadlock (Ongaro's thesis, section 4.2.2; this store, up to Splitbrain 0.7).",
             ),
         ),
         (

@@ -19,9 +19,17 @@ class Election(Replication):
     def on_timer_election(self, ctx: Context) -> None:
         """Nobody leads: ask whether one would be elected. Nobody's term changes, so that it disturbs nobody."""
         ctx.set_timer("election", self.patience(ctx))
-        if self.me in self.log.members:
-            self.state, self.leader = "candidate", None
+        self.leader = None  # Even a non-member must stop redirecting clients to a silent leader.
+        if self.may_stand():
+            self.state = "candidate"
             self.ask(ctx, self.term + 1, pre=True)
+
+    def may_stand(self) -> bool:
+        """Whether it is a member, or its removal may be uncommitted (thesis, section 4.2.2).
+
+        A leader that appended its own removal may have the longest log, so that no other server can get its vote.
+        """
+        return self.me in self.log.members or self.log.changed > self.commit
 
     def stand(self, ctx: Context) -> None:
         """Begin a term, vote for oneself, and ask for the others' votes (section 5.2)."""

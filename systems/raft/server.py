@@ -11,13 +11,20 @@ READS = ("read", "get")
 CHANGES = ("join", "leave")
 TRANSFER = "transfer"
 
+FEWEST = 3
+"""The smallest group that survives a crash. The leader rejects a `leave` that would go below it."""
+REJECTED = "rejected"
+"""The key that marks such a `leave`, and its output. It is logged, so that a retry is rejected too."""
+
 
 class RaftStore(Store):
     """The store, to which a change of the members is a command without effect."""
 
     def execute(self, f: str, key: Scalar, value: Scalar, expected: Scalar) -> Scalar:
         """Carry out an operation and give its output, past the duplicate table."""
-        return None if f in CHANGES else super().execute(f, key, value, expected)
+        if f in CHANGES:
+            return REJECTED if key == REJECTED else None
+        return super().execute(f, key, value, expected)
 
 
 class Server(KeyValueServer):
@@ -60,7 +67,9 @@ class Server(KeyValueServer):
             members = self.replica.log.members
             others = tuple(member for member in members if member != server)
             changed = others if f == "leave" else (*others, str(server))
-            if changed and len(changed) != len(members):
+            if len(changed) < len(members) <= FEWEST:
+                return super().agree(ctx, (client, number, f, REJECTED, server, None))
+            if len(changed) != len(members):
                 return self.replica.reconfigure(inner, command, changed)
         return super().agree(ctx, command)
 

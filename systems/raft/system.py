@@ -8,10 +8,10 @@ from splitbrain.support.units import SECOND
 
 from ..key_value import KeyValueClient
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many
-from .admin import FEWEST, OPERATIONS, Administrator, opinion
+from .admin import OPERATIONS, Administrator, opinion
 from .bugs import CLIENTS, PLANTED
 from .invariants import MONITORS
-from .server import Server
+from .server import FEWEST, Server
 
 
 def deploy(servers: int, bug: str | None, administered: bool = False) -> Deployment:
@@ -31,7 +31,7 @@ def deploy(servers: int, bug: str | None, administered: bool = False) -> Deploym
     )
 
 
-MEMBERSHIP = ("overlapping-changes", "changes-too-soon")
+MEMBERSHIP = ("overlapping-changes", "changes-too-soon", "leaves-too-soon")
 """The planted bugs that need changes of the members."""
 
 system = System(

@@ -119,3 +119,9 @@ def test_a_worker_that_stalls_holds_nobody_up() -> None:
 
 def test_a_job_without_words_has_an_empty_result() -> None:
     assert run(cluster(), "count", [("empty", "")]) == ()
+
+
+def test_a_job_without_documents_ends_and_blocks_no_other() -> None:
+    made = cluster()
+    assert run(made, "count", ()) == ()
+    assert run(made, "count") == sequential("count", TEXTS)

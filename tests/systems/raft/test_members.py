@@ -1,9 +1,14 @@
 """What the labs leave out: changes of the members, handing over the leadership, reads without entries."""
 
+from dataclasses import replace
+
 import pytest
+from clusters.cluster import Cluster
 from clusters.raft_cluster import RaftCluster
 
 from splitbrain.histories.operation import Value
+from splitbrain.systems.raft.server import REJECTED
+from splitbrain.systems.raft.system import membership
 
 
 def ask(cluster: RaftCluster, f: str, server: str) -> Value:
@@ -27,7 +32,7 @@ def test_servers_leave_and_join_and_the_group_serves_on() -> None:
 
 
 def test_a_leader_that_leaves_leads_until_that_is_committed_and_no_longer() -> None:
-    cluster = RaftCluster(servers=3)
+    cluster = RaftCluster(servers=4)
     first = cluster.leader
     cluster.ask("write", 1)
     ask(cluster, "leave", first)
@@ -99,3 +104,44 @@ def test_a_leader_that_is_cut_off_answers_no_read(shape: str) -> None:
     cluster.run(3000, until=read)
     assert cluster.answered([read]) == [True], "by the next leader"
     assert cluster.leader != old
+
+
+def test_a_leave_below_three_members_is_rejected() -> None:
+    cluster = RaftCluster(servers=3)
+    assert ask(cluster, "leave", cluster.others[0]) == REJECTED
+    assert {len(cluster.replica(name).log.members) for name in cluster.names} == {3}
+
+
+def test_the_administrator_reports_a_rejected_leave_as_failed() -> None:
+    model = replace(membership.fault_model, admin={"leave": lambda nodes, random: "s1"})
+    cluster = Cluster(replace(membership, fault_model=model), servers=3, settle=1000)
+    cluster.inject("admin", "all")
+    cluster.run(500)
+    [effect] = cluster.sim.effects
+    assert effect.count == 0
+    assert "fail" in effect.detail
+
+
+@pytest.mark.parametrize(("bug", "recovers"), [(None, True), ("leaves-too-soon", False)])
+def test_a_leader_whose_removal_is_uncommitted_can_be_elected(bug: str | None, recovers: bool) -> None:
+    cluster = RaftCluster(servers=4, bug=bug)
+    cluster.ask("write", 1)
+    leader, others = cluster.leader, cluster.others
+    cluster.kill(others[:1])
+    cuts = cluster.part([leader], others)
+    cluster.invoke("leave", leader)
+    cluster.run(1000)
+    cluster.mend(cuts)
+    read = cluster.invoke("read", thread=1)
+    cluster.run(5000, until=read)
+    assert cluster.answered([read]) == [recovers]
+
+
+def test_a_non_member_forgets_a_silent_leader() -> None:
+    cluster = RaftCluster()
+    gone = cluster.leader
+    ask(cluster, "leave", gone)
+    cluster.run(1500)
+    cluster.replica(gone).leader = cluster.leader  # as after the first message of a `join` that never completes
+    cluster.run(1000)
+    assert cluster.replica(gone).leader is None
