@@ -84,7 +84,8 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
             (0 means all). For `power` in the simulator, 1 loses all unsynced data.
         delay: The largest extra delay of a message or its duplicate, or the delay of packets. For `clock.jump`, the
             largest jump. For `clients.timeout`, the timeout. For `power`, how long the disk stalls before the server
-            stops. For `idle`, the time that is skipped.
+            stops. For `idle`, the time that is skipped. For `old-messages`, the interval at which any earlier messages,
+            even lost ones, are delivered across partitions.
         jitter: How much the delay of packets varies, in both directions.
         bandwidth: Bytes per second. For `links.hold`, the speed at which held data is released (0 means at once).
         type: Limits a fault of messages to one message class. For `admin`, the name of the operation; empty chooses

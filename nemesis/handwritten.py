@@ -40,7 +40,7 @@ DELAYED: Sequence[Family] = (
 """Families that must have a `delay`."""
 AMOUNTS: Mapping[str, Sequence[Family]] = {
     "rate": (*RATED, *SHARES, *REQUESTS, "links.hold", "power"),
-    "delay": (*DELAYED, "messages.duplicate", "requests.delay"),
+    "delay": (*DELAYED, "messages.duplicate", "requests.delay", "old-messages"),
     "jitter": ("packets.delay",),
     "bandwidth": ("packets.bandwidth", "links.hold"),
 }

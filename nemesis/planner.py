@@ -16,6 +16,7 @@ from .demands import demands
 from .everyday_faults import everyday_plan, is_everyday, named_faults
 from .family import OF_APPLICATIONS
 from .fault import ANY_CLASS, Fault
+from .leader_partitions import leader_partitions, redelivery
 from .long_faults import long_faults
 from .outages import MARGIN, QUICK, Target, outages, slow_outages
 from .outline import outline_of
@@ -60,6 +61,8 @@ def _usual(test: Parameters) -> Plan:
     if plan := long_faults(test):
         return plan
     outline = outline_of(test)
+    if faults := leader_partitions(test, outline):
+        return Plan(faults, outline)
     plan = Plan(test.schedule, outline) if test.schedule else _drawn(test, outline)
     if not test.has_upgrade or any(fault.family == "upgrade" for fault in plan.faults):
         return plan
@@ -81,6 +84,8 @@ def _drawn(test: Parameters, outline: Outline) -> Plan:
     if not outline.scenarios:
         faults += _last_partition(test, faults)
         faults += _outages(test, outline, names, target, _next_unit(faults))
+        if "old-messages" in names:
+            faults += redelivery(test, _next_unit(faults))
         return Plan(faults, outline, stalls=stalls_for(test.timeout) if "stall" in names else None)
     random = stream(test.seed, "nemesis", "outages")
     further, traffic = scenarios((*names, *_demanded(test)), target, outline.scenarios, _next_unit(faults), random)

@@ -55,9 +55,10 @@ class Link:
     `cuts` are the units that drop everything on it, `rules` the message faults in force, each with its effect, which
     counts what was done. On an `ordered` link nothing overtakes anything; `latest` is when its last message arrives.
     A `reliable` link keeps what others would drop while they are cut; `kept` is what each unit keeps back.
+    `taps` are the units that must see each message as it is sent.
     """
 
-    __slots__ = ("cuts", "dst", "faulty", "kept", "keys", "latest", "ordered", "reliable", "rules", "src")
+    __slots__ = ("cuts", "dst", "faulty", "kept", "keys", "latest", "ordered", "reliable", "rules", "src", "taps")
 
     def __init__(self, src: str, dst: str, *, ordered: bool = False, reliable: bool = False) -> None:
         self.src = src
@@ -68,6 +69,7 @@ class Link:
         self.latest = 0
         self.cuts: dict[int, Effect] = {}
         self.rules: dict[int, tuple[Fault, Effect]] = {}
+        self.taps: set[int] = set()
         self.faulty = False
         self.keys: dict[type[Message], list[int]] = {}
 
@@ -89,11 +91,17 @@ class Link:
         self.rules[fault.unit] = (fault, effect)
         self.faulty = True
 
+    def tap(self, unit: int) -> None:
+        """Show each message to this unit from now on."""
+        self.taps.add(unit)
+        self.faulty = True
+
     def mend(self, unit: int) -> list["Parcel"]:
         """End one unit's faults on this link; those of other units stay. What it kept back, in the order of sending."""
         self.cuts.pop(unit, None)
         self.rules.pop(unit, None)
-        self.faulty = bool(self.cuts or self.rules)
+        self.taps.discard(unit)
+        self.faulty = bool(self.cuts or self.rules or self.taps)
         if unit not in self.kept:
             return []
         parcels = sorted(self.kept.pop(unit), key=place if self.ordered else itemgetter(0))

@@ -17,6 +17,7 @@ from ..nodes.host import Host
 from ..nodes.links import Link, Parcel, chance, pick, place
 from .loop import CALL, MESSAGE, TIMER, Loop
 from .old_messages import OldDatagrams, OldMessages, Received
+from .redelivery import Redelivery, Sent
 from .write_watch import Writes, WriteWatch
 
 POWER_FAILURES = 3 / 4
@@ -41,6 +42,7 @@ class Simulator(Loop):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._old: dict[int, OldMessages | OldDatagrams] = {}
+        self._redeliveries: dict[int, Redelivery] = {}
 
     def watch_writes(self) -> None:
         """Report the moment `writes` from now on."""
@@ -124,6 +126,9 @@ class Simulator(Loop):
         if fault.family != "old-messages":
             self._hosts[src].links[dst].disturb(fault, effect)
             return
+        if fault.delay and self._platform is None:
+            self._start_redelivery(self._hosts[src].links[dst], fault, effect)
+            return
         if not self._old:
             self._aims.insert(0, self._repeat_old)
         if fault.unit not in self._old:
@@ -134,6 +139,8 @@ class Simulator(Loop):
         """Send what the unit kept back on its way. A link that was held releases one message after the other."""
         if self._old.pop(unit, None) and not self._old:
             self._aims.remove(self._repeat_old)
+        if redelivery := self._redeliveries.pop(unit, None):
+            self._aims.remove(redelivery.note_responses)
         link = self._hosts[src].links[dst]
         if link.ordered and unit in link.kept and link.latest >= self.now:
             self._call_back(link, link.kept[unit])
@@ -223,6 +230,34 @@ class Simulator(Loop):
                 host.outputs.remove(repeat.lost)
                 key[1] += 1
                 self._pending.append((self.now, "drop", link.dst, link.src, message, self.now))
+
+    def _start_redelivery(self, link: Link, fault: Fault, effect: Effect) -> None:
+        if fault.unit not in self._redeliveries:
+            redelivery = self._redeliveries[fault.unit] = Redelivery(fault, effect, self._hosts)
+            self._aims.insert(0, redelivery.note_responses)
+            self.call(fault.delay, self._redeliver, fault)
+        link.tap(fault.unit)
+
+    def _redeliver(self, fault: Fault) -> None:
+        if (redelivery := self._redeliveries.get(fault.unit)) is None:
+            return
+        self.call(fault.delay, self._redeliver, fault)
+        for old in redelivery.next_round(self._root):
+            self.call(0, self._deliver_across_cuts, old)
+
+    def _deliver_across_cuts(self, sent: Sent) -> None:
+        self._deliver(self._hosts[sent.link.dst], sent.link.src, sent.message, sent.path, sent.time)
+
+    def _send_along(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
+        for unit, redelivery in self._redeliveries.items():
+            if unit not in link.taps:
+                continue
+            sent = Sent(link, message, path, self.now)
+            redelivery.remember(sent)
+            if redelivery.take_response(sent) and link.cuts:
+                self.call(due - self.now, self._deliver_across_cuts, sent)
+                return
+        super()._send_along(link, message, path, identity, n, due)
 
     def _stop(self, host: Host, family: Family) -> None:
         """Take a node's memory. If it was a program, its machine says so to those who have asked it."""

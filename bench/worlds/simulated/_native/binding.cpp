@@ -8,6 +8,7 @@ namespace {
 // The names of attributes and methods, made once.
 struct Names {
 #define NAME(name) name { #name }
+    Name NAME(_send_along), NAME(taps);
     Name NAME(_answer), NAME(_armed), NAME(_copied), NAME(_cut), NAME(_delays), NAME(_expire), NAME(_failed),
         NAME(_faults), NAME(_fire), NAME(_flush), NAME(_heap), NAME(_held), NAME(_host), NAME(_hosts), NAME(_miss),
         NAME(_moments), NAME(_monitors), NAME(_part), NAME(_path), NAME(_pending), NAME(_pickle_nodes), NAME(_root),
@@ -147,6 +148,10 @@ private:
     }
 
     void send_along(PyObject* link, PyObject* message, PyObject* path, PyObject* key, PyObject* n, PyObject* due) {
+        if (has(link, names->taps)) {
+            call(self_, names->_send_along, link, message, path, key, n, due);
+            return;
+        }
         const Ref extras = copies(link, message, path, key, n);
         if (PyUnicode_Check(extras)) {
             next();
