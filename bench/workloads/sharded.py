@@ -1,12 +1,12 @@
 """Strings in a sharded store, while its configuration changes: groups join and leave, shards are moved.
 
-Clients request these changes like any other operation, on a separate key. Checkers judge the strings, and the system's
-monitors watch the changes.
+Clients request these changes like any other operation, on a separate key. The strings and the changes are each checked
+against a sequential model.
 """
 
 import random
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import count, cycle
 from typing import cast
 
@@ -16,7 +16,7 @@ from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import kv
 from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.signatures import Shape, Signature, Signatures
-from splitbrain.checkers.verdict import Verdict
+from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.systems.sharded.configuration import NOBODY, SHARDS, AsData
 from splitbrain.systems.sharded.messages import NEWEST
@@ -25,14 +25,14 @@ from splitbrain.systems.sharded.system import GROUPS
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
+from .shard_master_check import check_master
 
 CONFIGURATION = "configuration"
 """The key of the orders to the shard master."""
 ORDERS = {
-    **dict.fromkeys(("join", "leave", "move"), Signature(output=Shape("true or false", bool), judged=False)),
-    "query": Signature(output=Shape("[number, owners, groups] or nil", AsData, None), judged=False),
+    **dict.fromkeys(("join", "leave", "move"), Signature(output=Shape("true or false", bool))),
+    "query": Signature(output=Shape("[number, owners, groups] or nil", AsData, None)),
 }
-"""The system's monitors judge what these operations do. The checker finds only configurations that nobody made."""
 
 
 def calls(test: Test, random: random.Random) -> Calls:
@@ -91,7 +91,7 @@ def invented_configurations(history: History) -> list[findings.ValueAnomaly]:
 
 @dataclass(frozen=True)
 class OfModel:
-    """Has a checker judge the operations that the model knows, without the orders to the shard master."""
+    """Checks the model's operations with `checker`, and the shard master's against its own model."""
 
     model: Model
     checker: Checker
@@ -110,8 +110,20 @@ class OfModel:
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
         if wrong := invented_configurations(history):
             yield findings.verdict("configurations", wrong, "")
-        else:
-            yield from stages(self.checker, self._known(history), budget)
+            return
+        of_data = stages(self.checker, self._known(history), budget)
+        data = next(of_data)
+        if data.validity is Validity.INVALID or not any(each.f in ORDERS and each.outcome == "ok" for each in history):
+            yield data
+            yield from of_data
+            return
+        for master in check_master(history, budget):
+            if master.validity is not Validity.VALID:
+                yield master
+            elif data.validity is Validity.VALID:
+                yield replace(data, reason=f"{data.reason}, and so is the shard master")
+            else:
+                yield data
 
     def _known(self, history: History) -> History:
         return history.with_operations(each for each in history if each.f in self.model.functions)

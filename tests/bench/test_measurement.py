@@ -327,8 +327,8 @@ def test_writes_after_a_permanent_crash_are_counted_apart():
     assert f"0 writes during faults ({tested.writes_after_crashes} more with only permanent crashes)" in tested.phrase
 
 
-def test_the_verdict_counts_one_set_of_operations():
+def test_the_verdict_covers_the_data_and_the_shard_master():
     result = run("sharded", faults="none", operations=30)
     strings = sum(each.key != "configuration" for each in result.history)
-    counts = f"{strings} of them succeeded, and {len(result.history) - strings} of other kinds"
-    assert result.record.sentence.startswith(f"{strings} operations on 3 keys linearizable; {counts}")
+    assert result.verdicts[0].judged == len(result.history) > strings
+    assert result.record.sentence.startswith(f"{strings} operations on 3 keys linearizable, and so is the shard master")

@@ -1,0 +1,69 @@
+"""Checks that the shard master's operations are linearizable.
+
+The full search is slow for a long run: each `join` or `leave` has many allowed results, and an operation that timed out
+may take effect at any later time. So a narrower search comes first, with two guesses that fit the bundled master. Every
+linearization that it finds is one of the full model too. If it finds none, the full search decides.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from msgspec import structs
+
+from splitbrain.checkers.checker import Budget, stages
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.model import ANY, Step
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.systems.sharded.configuration import FIRST, balanced
+
+from .shard_master_model import INITIAL, MODEL, Assignment, step
+
+_TIMED_OUT: Final = "timed out"
+"""The output of an operation that either took effect before its assumed return, or never."""
+
+
+def check_master(history: History, budget: Budget) -> Iterator[Verdict]:
+    """The verdict on the master's operations in the history, and then the same with a counterexample."""
+    operations = history.with_operations(each for each in history if each.f in MODEL.functions)
+    narrow = next(stages(linearizable(_NARROW), _with_deadlines(operations), budget))
+    if narrow.validity is Validity.VALID:
+        yield narrow
+    else:
+        yield from stages(linearizable(MODEL), operations, budget)
+
+
+def _with_deadlines(history: History) -> History:
+    """The first guess: a change that timed out has no effect after its client's next successful operation."""
+    next_success: dict[object, Operation] = {}
+    operations = []
+    for each in reversed(history.operations):
+        if each.outcome == "ok":
+            next_success[each.node] = each
+        elif each.outcome == "info" and each.f != "query" and (later := next_success.get(each.node)):
+            each = structs.replace(
+                each, outcome="ok", output=_TIMED_OUT, return_=later.return_, completed=later.completed
+            )
+        operations.append(each)
+    return history.with_operations(reversed(operations))
+
+
+def _narrow_step(state: Assignment, operation: Operation) -> tuple[Step, ...]:
+    """The second guess: among equally good assignments, the master chooses as the bundled one does."""
+    steps = step(state, operation)
+    if len(steps) > 1:
+        usual = balanced(state.owners, steps[0][1].members)
+        steps = tuple((output, after) for output, after in steps if after.owners == usual)
+    if operation.output == _TIMED_OUT:
+        return ((ANY, state), *((ANY, after) for _, after in steps))
+    return steps
+
+
+_NARROW: Final = replace(
+    MODEL,
+    initial=INITIAL._replace(owners=balanced(FIRST.owners, INITIAL.members)),
+    step=_narrow_step,
+    beside=lambda operation: operation.output == _TIMED_OUT,
+)

@@ -1,0 +1,93 @@
+"""A sequential model of the shard master's `join`, `leave`, `move` and `query`.
+
+It follows the specification, and shares no logic with the bundled master. After a `join` or `leave` it allows every
+balanced assignment that moves the fewest shards, so a solution of the lab may break ties in its own way.
+"""
+
+from collections.abc import Hashable
+from functools import cache
+from itertools import product
+from typing import Final, NamedTuple, TypeAlias, cast
+
+from splitbrain.checkers.models.model import ANY, Model, one_object
+from splitbrain.checkers.models.values import same
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.systems.sharded.configuration import SHARDS, AsData
+from splitbrain.systems.sharded.messages import NEWEST
+from splitbrain.systems.sharded.system import GROUPS
+
+
+class Assignment(NamedTuple):
+    """The newest configuration. `owners` is empty until the first operation, because any balanced start is allowed."""
+
+    number: int
+    owners: tuple[str, ...]
+    members: tuple[str, ...]
+
+
+Steps: TypeAlias = tuple[tuple[Hashable, Assignment], ...]
+
+INITIAL: Final = Assignment(len(GROUPS) - 1, (), GROUPS[:-1])
+
+
+def step(state: Assignment, operation: Operation) -> Steps:
+    """The allowed outputs, each with the next state. Of an older configuration, only its existence is checked."""
+    if not state.owners:
+        starts = (state._replace(owners=owners) for owners in _balanced(state.members))
+        return tuple(each for start in starts for each in step(start, operation))
+    number, owners, members = state
+    match operation.f, operation.input:
+        case "query", int(wanted) if wanted in (NEWEST, number):
+            return ((state, state),)
+        case "query", int(wanted) if 0 <= wanted < number:
+            return ((ANY, state),)
+        case "query", _:
+            return ((None, state),)
+        case "join", str(group) if group not in members:
+            return _rebalance(state, {*members, group})
+        case "leave", str(group) if group in members and len(members) > 1:
+            return _rebalance(state, {*members} - {group})
+        case "move", (int(shard), str(group)) if group in members and shard in range(SHARDS) and owners[shard] != group:
+            moved = (*owners[:shard], group, *owners[shard + 1 :])
+            return ((True, Assignment(number + 1, moved, members)),)
+    return ((False, state),)
+
+
+def _rebalance(state: Assignment, groups: set[str]) -> Steps:
+    members = tuple(sorted(groups))
+    return tuple((True, Assignment(state.number + 1, owners, members)) for owners in _nearest(state.owners, members))
+
+
+@cache
+def _nearest(owners: tuple[str, ...], members: tuple[str, ...]) -> list[tuple[str, ...]]:
+    """The balanced assignments that move the fewest shards."""
+    moves = {each: sum(old != new for old, new in zip(owners, each, strict=True)) for each in _balanced(members)}
+    fewest = min(moves.values())
+    return [each for each, count in moves.items() if count == fewest]
+
+
+@cache
+def _balanced(members: tuple[str, ...]) -> list[tuple[str, ...]]:
+    def is_balanced(owners: tuple[str, ...]) -> bool:
+        counts = [owners.count(member) for member in members]
+        return max(counts) - min(counts) <= 1
+
+    return list(filter(is_balanced, product(members, repeat=SHARDS)))
+
+
+def _agrees(output: Value, allowed: Hashable) -> bool:
+    if not isinstance(allowed, Assignment) or output is None:
+        return same(output, allowed)
+    number, owners, groups = cast("AsData", output)
+    return (number, owners, tuple(sorted(name for name, _ in groups))) == allowed
+
+
+MODEL: Final = Model(
+    name="shard-master",
+    functions={"join", "leave", "move", "query"},
+    initial=INITIAL,
+    step=step,
+    is_read=lambda operation: operation.f == "query" or operation.output is False,
+    partition=one_object,
+    agrees=_agrees,
+)
