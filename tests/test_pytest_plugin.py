@@ -58,12 +58,38 @@ def test_one_seed_can_be_chosen(pytester: pytest.Pytester) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
-def test_what_is_left_when_the_time_is_over_is_skipped(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
-    pytester.makepyfile(SUITE)
+def test_each_test_gets_a_seed_even_without_time(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
+    pytester.makepyfile(TWO_TESTS)
     result = run(pytester, "--splitbrain-time", "0s", *workers)
-    result.assert_outcomes(passed=1, skipped=4)
-    result.stdout.fnmatch_lines(["splitbrain: 4 seeds were not tried: --splitbrain-time is over"])
+    outcomes = result.parseoutcomes()
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
+    assert {outcomes["passed"], outcomes["failed"]} <= ({1, 2} if workers else {1})
+    result.stdout.fnmatch_lines([f"splitbrain: {outcomes['skipped']} seeds were not tried: --splitbrain-time is over"])
 
+
+@pytest.mark.slow
+def test_tests_share_the_time(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile(TWO_TESTS)
+    pytester.makeconftest(ONE_SECOND_EACH)
+    run(pytester, "--splitbrain-time", "6s", "--tb=no").assert_outcomes(passed=3, failed=3, skipped=14)
+
+
+TWO_TESTS = """
+import splitbrain
+
+@splitbrain.seeds(10)
+def test_passes(seed):
+    pass
+
+@splitbrain.seeds(10)
+def test_fails(seed):
+    assert False
+"""
+
+ONE_SECOND_EACH = """
+def pytest_runtest_makereport(call):
+    call.duration = float(call.when == "call")
+"""
 
 UNITTEST = """
 import unittest

@@ -4,7 +4,6 @@ Every run of pytest loads this module, so it imports only modules that are loade
 """
 
 import argparse
-import time
 from collections import defaultdict
 from collections.abc import Generator
 from typing import Final
@@ -17,8 +16,6 @@ OVER: Final = "--splitbrain-time is over"
 UNITS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 SKIPPED: Final = "splitbrain_skipped"
 """The attribute of the report of a seed that proved nothing, or for which there was no time."""
-END: Final = pytest.StashKey[float]()
-"""When the time for tests with seeds is over in this process, once the first of them has begun."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -34,13 +31,15 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--splitbrain-time",
         type=_seconds,
         metavar="TIME",
-        help="Skip the remaining seeds after this time, for example 10m.",
+        help="Share this time among the tests, for example 10m. Each test runs at least one seed.",
     )
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Count skipped seeds."""
+    """Count skipped seeds, and share the time."""
     config.pluginmanager.register(SkippedSeeds())
+    if (seconds := config.getoption("splitbrain_time")) is not None:
+        config.pluginmanager.register(TimeShares(seconds))
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -52,19 +51,13 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Skip a test with a seed once the time is over. One of unittest, which tries them all, is told which is chosen."""
+    """Pass the chosen seed to a unittest method, which would otherwise try all of its seeds."""
     function = getattr(item, "function", None)
     if not hasattr(function, SEEDS):
         return
     one = item.config.getoption("splitbrain_seed")
     if one is not None:
         setattr(function, SEEDS, (one,))
-    seconds = item.config.getoption("splitbrain_time")
-    if seconds is None:
-        return
-    now = time.monotonic()
-    if now >= item.config.stash.setdefault(END, now + seconds):
-        pytest.skip(OVER)
 
 
 def pytest_exception_interact(node: pytest.Item | pytest.Collector, call: pytest.CallInfo[None]) -> None:
@@ -84,6 +77,38 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(f"splitbrain: {skipped} seeds were not tried: {OVER}", yellow=True)
 
 
+class TimeShares:
+    """Skips the remaining seeds of a test once it has used its share of `--splitbrain-time`.
+
+    When a test begins, the remaining time is divided among the tests that have not begun. Its first seed always runs.
+    Each pytest-xdist worker keeps its own account.
+    """
+
+    def __init__(self, seconds: float) -> None:
+        self._left = seconds
+        self._test_of: dict[str, str] = {}
+        self._shares: dict[str, float] = {}
+        """The remaining seconds of each test that has begun."""
+
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        self._test_of = {seed: seeds[0] for seeds in _seeds_by_test(session) for seed in seeds}
+
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        test = self._test_of.get(item.nodeid)
+        if test in self._shares and min(self._shares[test], self._left) <= 0:
+            pytest.skip(OVER)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        test = self._test_of.get(report.nodeid)
+        if test is None:
+            return
+        if test not in self._shares:
+            waiting = len(set(self._test_of.values())) - len(self._shares)
+            self._shares[test] = self._left / waiting
+        self._shares[test] -= report.duration
+        self._left -= report.duration
+
+
 class SkippedSeeds:
     """Fails the last seed of a test if all seeds that were tried proved nothing.
 
@@ -97,12 +122,7 @@ class SkippedSeeds:
         """Why the seeds of each test were skipped so far; "" for a seed that was not tried."""
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
-        tests = defaultdict(list)
-        for item in session.items:
-            if isinstance(item, pytest.Function) and hasattr(item.function, SEEDS) and hasattr(item, "callspec"):
-                others = (id(value) for name, value in item.callspec.params.items() if name != "seed")
-                tests[item.parent, item.originalname, *others].append(item.nodeid)
-        self._tests = {seed: (min(seeds), len(seeds)) for seeds in tests.values() for seed in seeds}
+        self._tests = {seed: (min(seeds), len(seeds)) for seeds in _seeds_by_test(session) for seed in seeds}
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(
@@ -123,6 +143,16 @@ class SkippedSeeds:
             if len(self._reasons[test]) == seeds and (tried := list(filter(None, self._reasons[test]))):
                 report.outcome, report.longrepr = "failed", all_skipped(len(tried), tried[-1])
         return (yield)
+
+
+def _seeds_by_test(session: pytest.Session) -> list[list[str]]:
+    """For each test with seeds, the node ids of its seeds."""
+    tests = defaultdict(list)
+    for item in session.items:
+        if isinstance(item, pytest.Function) and hasattr(item.function, SEEDS) and hasattr(item, "callspec"):
+            others = (id(value) for name, value in item.callspec.params.items() if name != "seed")
+            tests[item.parent, item.originalname, *others].append(item.nodeid)
+    return list(tests.values())
 
 
 def _seconds(text: str) -> float:
