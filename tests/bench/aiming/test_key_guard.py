@@ -77,3 +77,17 @@ def test_servers_that_differ_are_read_until_the_history_shows_it_and_no_longer()
             owed.update(Update(thread, op, answer))
             read.append(values[thread])
     assert read == [1, 2, 1, 2]
+
+
+def test_a_restarted_server_is_also_asked_for_keys_written_before_its_fault():
+    owed = OwedReads(reads_and_writes(Test("raft", keys=3), Random(0)).final, SERVERS)
+    guard = KeyGuard(owed)
+    for number, key in enumerate("yz"):
+        op = Invocation(operation=number, process=0, f="write", key=key, time=number)
+        guard.update(Update(0, op))
+        guard.update(Update(0, op, Completion(operation=number, process=0, outcome="ok", time=number)))
+    for server in SERVERS:
+        owed.forgive(server)
+    guard.began(Unit(fault=Fault(unit=0, family="kill", at=0, lasts=1), nodes=("n3",), chosen=("n3",)))
+    guard.ended(0, MILLISECOND)
+    assert [sorted(owed.owed_by(server)) for server in SERVERS] == [["z"], ["z"], ["y", "z"]]
