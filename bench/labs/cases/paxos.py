@@ -4,6 +4,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
+from splitbrain.support.units import MILLISECOND
+
 from ..lab import Part, case, numbered
 from ..scenario import PATIENCE, Scenario
 from . import replicated, stores, torn
@@ -208,7 +210,24 @@ minority_waits = case(STORE, 3, servers=5, clients=3)(replicated.minority_waits)
 one_server_switches_sides = case(STORE, 3, servers=5)(replicated.one_server_switches_sides)
 paused_leader = case(STORE, 2, clients=7)(replicated.paused_leader)
 old_leader_rejoins = case(STORE, 4, clients=4)(replicated.old_leader_rejoins)
-moving_partitions = case(STORE, 3, servers=5, clients=3)(replicated.moving_partitions)
+
+
+@case(STORE, 3, servers=5, clients=3)
+def moving_partitions(run: Scenario) -> None:
+    """Every 2 s, two other servers are cut off, and 10 % of the messages are lost. Each response is due within 5 s.
+    Then the leader and a follower are cut off 12 times, while old messages and their responses cross the partition."""
+    replicated.moving_partitions(run)
+    run.inject("old-messages", rate=1.0, delay=20 * MILLISECOND, shape="servers")
+    for _ in range(12):
+        old = replicated.leader(run)
+        minority = old, run.others(old)[0]
+        cut = run.isolate(*minority, "c0")
+        run.append(client=0)
+        run.append(client=1)
+        run.wait(800)
+        run.heal(cut)
+        run.finish()
+    stores.recover(run)
 
 
 @case(STORE, 2)
