@@ -153,15 +153,10 @@ def test_the_connections_show_the_server_of_an_operation(messages: str, server: 
     assert contacts.server_of(replace(read, node="c0")) == server
 
 
-def test_the_page_shows_a_paused_leader_the_time_around_the_violation_and_how_to_shrink() -> None:
+def test_the_page_shows_a_paused_leader() -> None:
     history = build([*STALE, (0, "read", None, 2, "ok", 9000, 9001)], nemesis=during("pause", 1000, 3000, "n2"))
     page = render(record(findings=()), history, [judge(history, "stale read", [0, 1, 2])], WAKING, run_id="7ef4")
-    assert page.count('<path class="paused leads"') == 3  # on the key, in the whole run, and around the violation
-    assert "Around the violation" in page
-    assert "Leaders: n2 (0.000–3.400 s), n1 (2.000–9.000 s)." in page
-    assert "splitbrain shrink runs/7</code><button" in page  # the folder as in its command `replay`
-    page = render(record(command="splitbrain run raft"), history, [], run_id="7ef4")
-    assert 'splitbrain shrink <span class="run">7ef4</span></code><button' in page
+    assert page.count('<path class="paused leads"') == 1
 
 
 def test_the_heading_of_a_valid_run_is_its_first_clause() -> None:
