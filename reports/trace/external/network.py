@@ -102,8 +102,8 @@ class Network:
         )
 
     def _message(self, transfer: Transfer, offset: int, words: Collection[str]) -> Message:
-        connection = str(transfer.connection or "")
         if transfer not in self._decoded:
+            connection = f"{transfer.connection or 'UDP'}, port {transfer.port}"
             return Message(data=_payload(transfer, offset), size=transfer.size, connection=connection)
         texts = []
         for exchange in self._decoded[transfer]:
@@ -111,10 +111,9 @@ class Network:
                 texts.append(request_text(exchange.request))
             elif exchange.reply:
                 texts.append(reply_text(exchange.reply, words))
-        return Message(data=clipped("; ".join(texts), LONGEST), connection=connection, is_decoded=True)
+        return Message(data=clipped("; ".join(texts), LONGEST), connection=str(transfer.connection), is_decoded=True)
 
     def _details(self, transfer: Transfer) -> Iterator[tuple[str, str]]:
-        yield "port", str(transfer.port)
         if transfer.is_late and transfer not in self._undelivered:
             yield "delayed by a fault", duration(transfer.arrived - transfer.sent)
         for exchange in self._decoded.get(transfer, ())[-1:]:

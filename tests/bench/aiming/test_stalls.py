@@ -21,6 +21,7 @@ from splitbrain.nemesis.aiming.stall_draws import StallDraws
 from splitbrain.nemesis.aiming.stall_sites import StallPoint
 from splitbrain.nemesis.aiming.staller import Staller
 from splitbrain.nemesis.fault import Place
+from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer
@@ -53,7 +54,8 @@ def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
     stalls = replace(RULES, only=("stall: in swap, after pthread_mutex_unlock",))
     result = run(Test(STORE, plan=Plan((), Outline(3 * SECOND), stalls=stalls)), "kept", trials=False)
     assert result.grade == "invalid"
-    assert "A thread of n1 stands in `swap` (store.c:16)" in " ".join(result.record.story.lines())
+    stalls = [each for each in read_trace(result.directory).key_events if each.kind == "stall"]
+    assert any(each.node == "n1" and "`swap` (store.c:16)" in each.text for each in stalls)
     window = r"in `swap` \(store.c:16\), after `pthread_mutex_unlock`; meanwhile .* ran .*`swap`"
     assert any(re.match(window, each.place.words) for each in result.record.effects)
 

@@ -71,12 +71,12 @@ def test_a_stall_and_a_crash_shrink_to_the_fault_that_they_need(variant: str, fo
     assert [each.family for each in smallest.test.schedule] == ["kill"]
 
 
-def test_the_story_has_payloads_and_log_lines_without_time_stamps() -> None:
+def test_the_trace_has_payloads_and_log_lines_without_time_stamps() -> None:
     story = simulated("talkative", "recorded", FAULTS[1:]).record.story
     assert story is not None
-    killed, back = (each.time for each in story.events if each.kind == "fault")
-    (line,) = (each for each in story.events if each.kind == "log")
-    assert line.text == "n1 logs: starting afresh"
+    killed, back, *_ = (each.time for each in story.events if each.kind == "fault")
+    (line,) = (each for each in story.events if each.kind == "log" and each.time > killed)
+    assert line.text == "n1: log starting afresh"
     assert killed < back <= line.time < back + 50 * MILLISECOND
     assert any(' → n1: ["write", "x", ' in each.text for each in story.events)
     assert "starting afresh" in all_text(Path("recorded/report.html").read_text())
