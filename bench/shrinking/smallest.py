@@ -10,7 +10,7 @@ import msgspec
 
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import Size
-from splitbrain.reports.story.sketch import sketch
+from splitbrain.reports.trace.from_history import story_of_history
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.reports.words import counted
 from splitbrain.support import output_file
@@ -79,9 +79,9 @@ class Shrinking:
         )
 
     def store(self, where: Path) -> RunResult:
-        """Keep the smallest run at once. Without a repeat it has no logs, and only the sketch of a story."""
+        """Keep the smallest run at once. Without a repeat it has no logs and no messages."""
         small = self.smallest
-        story = sketch(small.history, small.verdicts, None)
+        story = story_of_history(JudgedRun(small.record, small.history, small.verdicts))
         record = msgspec.structs.replace(small.record, story=story, carried_on=self._carried_on)
         stored = store(replace(small, record=record), where)
         if stored.directory is not None:  # Shrinking can go on from either run.
