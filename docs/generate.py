@@ -38,7 +38,7 @@ DEFAULT_IN_HELP = re.compile(r"\s*\[default: (.*)\]")
 IN_FULL = {
     "Run and check": ("run", "verify", "seeds", "check", "load"),
     "Describe a test": ("Test", "Request", "Fault", "Trigger", "Plan", "Scene"),
-    "Declare a system": ("service", "external", "Tolerance", "Monitor"),
+    "Declare a system": ("store", "Response", "service", "external", "Tolerance", "Monitor"),
 }
 """The names that users write most. The other public names are only listed."""
 

@@ -88,6 +88,12 @@ if TYPE_CHECKING:
     from .systems.node import Message as Message
     from .systems.node import Node as Node
     from .systems.node import Storage as Storage
+    from .systems.stores.command import Command as Command
+    from .systems.stores.declare import store as store
+    from .systems.stores.http import Http as Http
+    from .systems.stores.lines import Lines as Lines
+    from .systems.stores.redis import Redis as Redis
+    from .systems.stores.responses import Response as Response
     from .systems.system import Broken as Broken
     from .systems.system import Bug as Bug
     from .systems.system import Deployment as Deployment
@@ -128,6 +134,12 @@ _MODULES = {
     "systems.external.declare": ("external",),
     "systems.node": ("ClientNode", "Context", "Message", "Node", "Storage"),
     "bench.worlds.services.declare": ("service",),
+    "systems.stores.command": ("Command",),
+    "systems.stores.declare": ("store",),
+    "systems.stores.http": ("Http",),
+    "systems.stores.lines": ("Lines",),
+    "systems.stores.redis": ("Redis",),
+    "systems.stores.responses": ("Response",),
     "systems.system": ("Broken", "Bug", "Deployment", "FaultModel", "Monitor", "System", "Tolerance", "minority"),
 }
 _HOME = {name: module for module, names in _MODULES.items() for name in names}
@@ -150,6 +162,12 @@ _LATER = {
     "dependency_graph",
     "seeds",
     "service",
+    "Command",
+    "Http",
+    "Lines",
+    "Redis",
+    "Response",
+    "store",
     "verify",
 }
 """Names that came after the first release. `from splitbrain import *` leaves them out: in a program that was written

@@ -25,6 +25,14 @@ class ProjectKind:
 
 
 KINDS: Final = {
+    "store": ProjectKind(
+        "a key-value store over HTTP, declared in a few lines",
+        (
+            "splitbrain run kvstore.py --faults none --operations 50",
+            "splitbrain run kvstore.py -o reads=local --until-failure",
+            PYTEST,
+        ),
+    ),
     "service": ProjectKind(
         "an asyncio store on three replicas, with a bug",
         (

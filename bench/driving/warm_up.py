@@ -6,17 +6,20 @@ that does not work without faults shows a mistake in the adapter, for which a ve
 The operations of the warm-up are part of the history, like all others.
 """
 
+import re
 from collections.abc import Callable, Sequence
 from collections.abc import Generator as Coroutine
 from dataclasses import replace
+from itertools import chain, count
 from typing import Final, TypeAlias
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.gate import malformed_answer
-from splitbrain.histories.event import Completion, Event
+from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
 from splitbrain.systems.database import READS, Database
+from splitbrain.systems.stores.adapter import StoreAdapter
 from splitbrain.systems.system import System
 
 from ..definition.catalogue import TESTS, is_users
@@ -33,6 +36,10 @@ PAUSE: Final = 50 * MILLISECOND
 """The time between a failure and the next try."""
 SEE_LOGS: Final = "See the logs of the services, and adapter.log"
 SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a cluster that needs longer"
+DECLARE_RESPONSES: Final = (
+    "Check the requests and the servers' logs. Declare an unrecognized response in the client as `ok` (a write "
+    "succeeded), `value` (where a read's value is), `missing` (no such key) or `not_leader` (the request had no effect)"
+)
 MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
 """A refusal is a right answer to these probes: the queue may be empty, and the tag does not match."""
 
@@ -75,7 +82,8 @@ def warm_up(test: Test, system: System, workload: Workload, calls: Calls, promis
         return FirstSuccess(calls.faults, test.timeout, patience, system.fault_model.application)
     if not calls.probes:
         return None
-    return EachKind(test, workload, calls.probes, promised, patience, stated or OTHER_KINDS)
+    kind = StoreWarmUp if isinstance(system.database, StoreAdapter) else EachKind
+    return kind(test, workload, calls.probes, promised, patience, stated or OTHER_KINDS)
 
 
 class FirstSuccess(WarmUp):
@@ -159,10 +167,7 @@ class EachKind(WarmUp):
             step = self._first_write(context)
             if not isinstance(step, Done):
                 return step
-            if self._written is None or (self._unserved and self._serves_all):
-                self.problem = self._without_writes()
-                return DONE
-            self._script = self._other_kinds(self._written)
+            self._script = self._after_first_writes()
             self._due = next(self._script, DONE)
         if isinstance(self._due, Request) and context.now < self._again:
             return Wait(self._again)
@@ -208,6 +213,12 @@ class EachKind(WarmUp):
         if context.now < self._unserved[thread]:
             return Wait(self._unserved[thread])
         return replace(self._write(), thread=thread)
+
+    def _after_first_writes(self) -> Script:
+        if self._written is None or (self._unserved and self._serves_all):
+            self.problem = self._without_writes()
+        else:
+            yield from self._other_kinds(self._written)
 
     def _write(self) -> Request:
         for draw in self._probes:
@@ -261,6 +272,57 @@ class EachKind(WarmUp):
 
     def _sends(self, f: str) -> str:
         return f"The workload {self._workload.name} sends {f}: handle it in `invoke`, or choose another --workload"
+
+
+class StoreWarmUp(EachKind):
+    """The warm-up of a declared store. It also reads a missing key: if that response were unrecognized, a lost write
+    would pass for a failed read.
+
+    After a failure, each client sends each kind of request, so that one attempt shows all responses to be declared.
+    """
+
+    def _after_first_writes(self) -> Script:
+        yield from super()._after_first_writes()
+        read = next((request for draw in self._probes if (request := draw()).f in READS), None)
+        if read is None or (not self.problem and (yield from self._reads_missing_key(read))):
+            return
+        errors: dict[str, str] = {}
+        threads = {update.thread for update in self._failures.values()} | {0}
+        for thread in sorted(threads | {self._written.thread} if self._written else threads):
+            for label, request in self._survey(read).items():
+                done = yield replace(request, thread=thread)
+                if done.outcome != "ok":
+                    line = f"{label}: {_error(done)}"
+                    errors.setdefault(_gist(line, request), line)
+        if errors:
+            lines = "before any fault, these requests failed:", *errors.values(), DECLARE_RESPONSES
+            self.problem = "\n  ".join(lines)
+
+    def _reads_missing_key(self, read: Request) -> Coroutine[Request, Completion, bool]:
+        assert self._written is not None
+        request = replace(read, key=self._unwritten_key(), thread=self._written.thread)
+        first = latest = yield request
+        while latest.outcome != "ok" and latest.time - first.time < self._per_kind:
+            latest = yield request
+        return latest.outcome == "ok"
+
+    def _survey(self, read: Request) -> dict[str, Request]:
+        write = self._write()
+        others = (_following(draw(), write) for draw in self._probes)
+        requests = {write.f: write} | {each.f: each for each in others if each.f != write.f}
+        unwritten = self._unwritten_key(*(each.key for each in requests.values()))
+        return requests | {f"{read.f} of a missing key": replace(read, key=unwritten)}
+
+    def _unwritten_key(self, *reserved: object) -> str:
+        """It is named like the workload's keys, because a store may map those to numbers."""
+        written = {op.key for op in self._events if isinstance(op, Invocation) and op.f not in READS}
+        names = chain("xyz", (f"k{number}" for number in count(3)))
+        return next(name for name in names if name not in written and name not in reserved)
+
+
+def _gist(line: str, request: Request) -> str:
+    """The line without the key, and without numbers other than statuses, so that similar errors are listed once."""
+    return re.sub(rf"\b{re.escape(str(request.key))}\b|(?<!: )(?<!\d)\d+", "", line)
 
 
 def _following(request: Request, written: Request) -> Request:

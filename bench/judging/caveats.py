@@ -2,6 +2,7 @@
 
 from splitbrain.reports.words import counted, duration
 from splitbrain.systems.groups import tells_roles
+from splitbrain.systems.stores.adapter import StoreAdapter
 
 from ..definition.catalogue import bundled
 from ..definition.defaults import defaults_of
@@ -45,6 +46,8 @@ def _no_failover(run: Measurement) -> str:
         return f"no failover before the heal: {advice}"
     if _lacks_roles(run) and tested.episodes:
         advice = "give the adapter `role` (a service: `leads`), or set `failover` to 0 if no server leads"
+        if isinstance(run.system.database, StoreAdapter):
+            advice = "pass `status` and `leader` to the client, or `failover=0` to store() if no server leads"
         return f"no fault was aimed at a leader: {advice}"
     if not tested.failover_missed or model.failover == 0:
         return ""

@@ -80,7 +80,7 @@ def _found(name: str, program: Program, chosen: str | None) -> str:
         if path is None:
             raise UsageError(f"--binary: {chosen} is not a program that can be run")
         return os.path.abspath(path)
-    for place in (name, *program.places, f"scripts:{name}"):
+    for place in (name, *program.places, f"scripts:{name}") if program.on_path else program.places:
         found = _inside(place) if ":" in place else _on_path(place) or (place if Path(place).is_file() else None)
         if found:
             return found

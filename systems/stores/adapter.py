@@ -1,0 +1,111 @@
+"""The adapter that `store` builds."""
+
+import shlex
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import TypeAlias, TypeGuard
+
+from ..database import Database, Site
+from ..groups import group_of
+from .channels import Channel, ClassChannel, CommandChannel, TcpChannel
+from .client import StoreClient
+from .command import words_of
+from .fields import Fields, FieldSettings
+from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol
+
+Text: TypeAlias = str | Callable[[Site], str]
+"""A template, or a function that returns the finished text for a server."""
+CommandLine: TypeAlias = str | Callable[[Site], str | Sequence[object]]
+
+
+@dataclass(eq=False, kw_only=True)
+class StoreAdapter(Database):
+    """See `store` for the fields. `command` has an entry for each group, and `kinds` are the client's requests."""
+
+    command: Mapping[str, CommandLine]
+    client: StoreProtocol | type
+    kinds: Sequence[Kind]
+    settings: FieldSettings
+    env: Mapping[str, Text]
+    files: Mapping[str, Text]
+    bootstrap: Text
+    join: Text
+    after_start: Callable[[Site], object] | None
+
+    def prepare(self, site: Site) -> None:
+        self.write_files(site, site.directory)
+
+    def write_files(self, site: Site, directory: Path) -> None:
+        for name, content in self.files.items():
+            filled = self._text(name, site)
+            path = directory / filled
+            if filled.endswith("/"):
+                path.mkdir(parents=True, exist_ok=True)
+            else:
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_text(self._text(content, site))
+
+    def commands(self, site: Site) -> list[list[str]]:
+        command, joining = self.command[site.group], self._join_arguments(site)
+        if isinstance(command, str):
+            line = Fields(self.settings, site, quotes_paths=True, join=joining).fill(command)
+        else:
+            given = command(site)
+            line = given if isinstance(given, str) else shlex.join(map(str, given))
+        if not any(isinstance(each, str) and "{join}" in each for each in (command, *self.env.values())):
+            line += f" {joining}"
+        program, *arguments = words_of(line, self.settings.here)
+        if isinstance(command, str):
+            program = site.binaries.get(Path(program).name, program)
+        return [[program, *arguments]]
+
+    def environment(self, site: Site) -> dict[str, str]:
+        return {name: self._text(text, site, join=self._join_arguments(site)) for name, text in self.env.items()}
+
+    def request_join(self, site: Site) -> None:
+        first = site.servers(site.group)[0]
+        if "join" in self.kinds and site.name != first.name:
+            with closing(StoreClient(first, (), self.kinds, partial(self._channel, subject=site))) as client:
+                client.call("join", Arguments())
+
+    def set_up(self, site: Site) -> None:
+        if self.after_start is not None:
+            self.after_start(site)
+
+    def connect(self, site: Site) -> StoreClient:
+        fallbacks = [each.name for each in site.others if group_of(self, each).clients]
+        return StoreClient(site, fallbacks, self.kinds, self._channel)
+
+    def _channel(self, site: Site, subject: Site | None = None) -> Channel:
+        if isinstance(self.client, type):
+            return ClassChannel(self.client, site)
+        channel = TcpChannel if isinstance(self.client, TcpProtocol) else CommandChannel
+        return channel(self.client, self.settings, site, subject or site)
+
+    def _join_arguments(self, site: Site) -> str:
+        """A restarted server is a member already, and must start even while the first server is down."""
+        if site.is_restart:
+            return ""
+        is_first = site.servers(site.group)[0].name == site.name
+        return self._text(self.bootstrap if is_first else self.join, site)
+
+    def _text(self, text: Text, site: Site, join: str = "") -> str:
+        return Fields(self.settings, site, join=join).fill(text) if isinstance(text, str) else str(text(site))
+
+
+class StoreAdapterWithRoles(StoreAdapter):
+    """A class of its own, because the bench polls every adapter that has the method `role`."""
+
+    def role(self, site: Site) -> str:
+        with closing(self._channel(site)) as channel:
+            return "leader" if channel.call("status", Arguments()) else "follower"
+
+
+def is_sans_io(database: Database) -> TypeGuard[StoreAdapter]:
+    """Whether the adapter reaches servers only through `site.dial`, and uses no clock, process or thread."""
+    if not isinstance(database, StoreAdapter) or any(group.database for group in database.groups.values()):
+        return False
+    return isinstance(database.client, TcpProtocol) and database.after_start is None

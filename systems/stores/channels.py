@@ -1,0 +1,239 @@
+"""Sends a request to one server of a declared store: over TCP, with a program, or with the user's client class.
+
+All I/O of the ready-made clients is here. TCP uses only `site.dial`, so the simulator can supply the sockets.
+"""
+
+import re
+import socket
+import subprocess
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final
+
+from splitbrain.errors import ContractError
+from splitbrain.support.tracebacks import is_mistake
+
+from ..database import Refused, Site, Unknown, Unreachable
+from .command import words_of
+from .fields import Fields, FieldSettings
+from .protocol import Arguments, Codec, Kind, Result, StoreProtocol, TcpProtocol, UnrecognizedError
+from .responses import LONGEST_QUOTE, Response, quoted, text_of
+
+CONNECT_SHARE: Final = 0.25
+"""The part of an operation's timeout for connecting, so that time remains for the other servers."""
+RESPONSE_SHARE: Final = 0.95
+"""The part for the response. The client gives up just before the bench does, because it can say what has arrived."""
+CHUNK: Final = 1 << 16
+
+
+class Rejected(Refused):
+    """The server has rejected the request. `hint` is the name of the server that it recommends, or ""."""
+
+    hint = ""
+
+
+class Channel(ABC):
+    """A client's way to one server."""
+
+    @abstractmethod
+    def call(self, kind: Kind, arguments: Arguments) -> Result:
+        """Send the request at most once. Raises Unreachable, Rejected or Unknown."""
+
+    def close(self) -> None:  # noqa: B027
+        """Release the connection, if there is one."""
+
+
+class ProtocolChannel(Channel):
+    """Builds requests and interprets responses. Their fields describe `subject`: `site`, or a server that joins."""
+
+    quotes_paths = False
+
+    def __init__(self, protocol: StoreProtocol, settings: FieldSettings, site: Site, subject: Site) -> None:
+        self._protocol = protocol
+        self._settings = settings
+        self._site = site
+        self._subject = subject
+        self._arguments = Arguments()
+
+    def call(self, kind: Kind, arguments: Arguments) -> Result:
+        self._arguments = arguments
+        request = self._request(kind)
+        response = self._exchange(request)
+        hint = partial(server_named_in, response.headers.get("location", response.text), self._site)
+        if kind != "status" and self._protocol.is_rejection(response, hint):
+            raise _rejected(f"{self._site.name} rejected {quoted(request)}: {response}", hint())
+        try:
+            return self._protocol.result(kind, response)
+        except UnrecognizedError:
+            self.close()
+            raise Unknown(f"unrecognized response from {self._site.name} to {quoted(request)}: {response}") from None
+
+    @abstractmethod
+    def _exchange(self, request: str) -> Response: ...
+
+    def _request(self, kind: Kind) -> str:
+        template = getattr(self._protocol, kind)
+        if isinstance(template, str):
+            return self._fill(template)
+        request = template(self._arguments)
+        if not isinstance(request, str):
+            raise ContractError(f"the function for `{kind}` returned {request!r:.80}: return the request as a string")
+        if request != template(self._arguments):
+            raise ContractError(
+                f"the function for `{kind}` returns a different request each time, so runs would not replay: "
+                "use its argument's `id`, `client` and `sequence` instead of counters, clocks or random numbers"
+            )
+        return request
+
+    def _fill(self, template: str) -> str:
+        extra = self._arguments._asdict()
+        return Fields(self._settings, self._subject, quotes_paths=self.quotes_paths, **extra).fill(template)
+
+    def _no_response(self, request: str, reason: object, received: bytes) -> Unknown:
+        part = f"; received {quoted(received.decode(errors='replace'))}" if received else ""
+        return Unknown(f"no complete response from {self._site.name} to {quoted(request)}: {reason}{part}")
+
+
+class TcpChannel(ProtocolChannel):
+    """Keeps its connection only after a complete response, so a late response never meets another request."""
+
+    _protocol: TcpProtocol
+    _codec: Codec
+    _socket: socket.socket | None = None
+
+    def close(self) -> None:
+        closed, self._socket = self._socket, None
+        if closed is not None:
+            closed.close()
+
+    def _exchange(self, request: str) -> Response:
+        link = self._connected()
+        encoded, received, response = self._codec.encode(request), b"", None
+        try:
+            link.settimeout(self._site.timeout * RESPONSE_SHARE)
+            link.sendall(encoded)
+            while response is None:
+                data = link.recv(CHUNK)
+                received = (received + data)[: LONGEST_QUOTE + 1]
+                response = self._codec.decode(data)
+                if response is None and not data:
+                    raise ConnectionError("connection closed")
+        except (OSError, ValueError) as error:
+            self.close()
+            raise self._no_response(request, getattr(error, "strerror", None) or error, received) from None
+        if not (self._protocol.keep_alive and self._codec.is_reusable):
+            self.close()
+        return response
+
+    def _connected(self) -> socket.socket:
+        if self._socket is not None and _is_idle(self._socket):
+            return self._socket
+        self.close()
+        site = self._site
+        try:
+            self._socket = site.dial(site.address, site.port, site.timeout * CONNECT_SHARE)
+        except OSError as error:
+            raise Unreachable(f"no connection to {site.name}: {error.strerror or error}") from error
+        self._codec = self._protocol.codec(site.endpoint, self._fill)
+        return self._socket
+
+
+class CommandChannel(ProtocolChannel):
+    """The response is the program's output. It includes stderr if the program fails or prints nothing else."""
+
+    quotes_paths = True
+
+    def _exchange(self, request: str) -> Response:
+        words = words_of(request, self._settings.here)
+        timeout = self._site.timeout * RESPONSE_SHARE
+        try:
+            done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout)
+        except subprocess.TimeoutExpired as error:
+            raise self._no_response(request, "timed out", error.stdout or error.stderr or b"") from None
+        except (FileNotFoundError, PermissionError) as error:
+            raise ContractError(f"Command(): cannot run {words[0]}: {error.strerror}") from None
+        failed = done.returncode != 0
+        output = done.stdout + done.stderr if failed or not done.stdout.strip() else done.stdout
+        return Response(text_of(output), done.returncode, is_error=failed)
+
+
+class ClassChannel(Channel):
+    """Calls the methods of the user's client class. Only `Refused` says that a request had no effect."""
+
+    def __init__(self, client_class: Callable[[Site], Any], site: Site) -> None:
+        self._class = client_class
+        self._site = site
+        self._client: Any = None
+
+    def call(self, kind: Kind, arguments: Arguments) -> Result:
+        name = self._site.name
+        try:
+            if self._client is None:
+                self._client = self._class(self._site)
+            return self._call_method(kind, arguments)
+        except Refused as error:
+            raise _rejected(f"{name} rejected {kind}: {error}", server_named_in(str(error), self._site)) from None
+        except Exception as error:
+            if isinstance(error, ContractError) or is_mistake(error):
+                raise
+            reason = " ".join(f"{type(error).__name__}: {error}".split())[: 2 * LONGEST_QUOTE]
+            if self._client is None:
+                raise Unreachable(f"no connection to {name}: {reason}") from error
+            raise Unknown(f"{kind} at {name} raised {reason}") from None
+
+    def close(self) -> None:
+        closed, self._client = self._client, None
+        if hasattr(closed, "close"):
+            closed.close()
+
+    def _call_method(self, kind: Kind, arguments: Arguments) -> Result:
+        client, key, value = self._client, arguments.key, arguments.value
+        if kind == "status":
+            return bool(client.is_leader())
+        if kind == "read":
+            returned, expected = client.read(key), "a string, or None for a missing key"
+            if type(returned) in (str, int, bytes):
+                return (text_of(returned) if isinstance(returned, bytes) else str(returned)) or None
+            if returned is None:
+                return None
+        elif kind in ("cas", "create"):
+            returned = client.cas(key, arguments.expected, value) if kind == "cas" else client.create(key, value)
+            expected = "True or False"
+            if isinstance(returned, bool):
+                return returned
+        else:
+            returned, expected = getattr(client, kind)(key, value), "None, and raise an exception if it fails"
+            if returned is None or returned is True:
+                return True
+        raise ContractError(f"{type(client).__name__}.{kind} returned {returned!r:.80}: return {expected}")
+
+
+def server_named_in(text: str, site: Site) -> str:
+    """The first other server that a text names by its name, its address or its port at localhost; "" if none."""
+    for host, port in re.findall(r"(\w+(?:[.-]\w+)*)(?::(\d+))?", text):
+        for name, address in site.addresses.items():
+            is_at_localhost = host in ("localhost", "127.0.0.1") and port in map(
+                str, site.localhost_ports.get(name, ())
+            )
+            if name != site.name and (host in (name, address) or is_at_localhost):
+                return name
+    return ""
+
+
+def _rejected(message: str, hint: str) -> Rejected:
+    error = Rejected(message)
+    error.hint = hint
+    return error
+
+
+def _is_idle(link: socket.socket) -> bool:
+    """Whether the server has neither closed the connection nor sent anything since its last response."""
+    with suppress(OSError):
+        link.settimeout(0)
+        try:
+            link.recv(1)
+        except BlockingIOError:
+            return True
+    return False

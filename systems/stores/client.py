@@ -1,0 +1,94 @@
+"""The client of a declared store: it turns operations into requests, and follows rejections to the leader."""
+
+from collections.abc import Callable, Collection, Sequence
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
+from ..database import Refused, Site, Unreachable
+from .channels import Channel, Rejected
+from .protocol import Arguments, Kind, Result
+from .values import from_store, to_store
+
+
+class StoreClient:
+    """A `Connection`. `fallbacks` name the servers that it tries after a rejection, and `kinds` the declared requests.
+
+    Each operation begins at the client's own server. A client that stayed with the leader would never see a follower's
+    stale read, nor write to a leader that has been replaced.
+    """
+
+    def __init__(
+        self, site: Site, fallbacks: Sequence[str], kinds: Collection[Kind], open_channel: Callable[[Site], Channel]
+    ) -> None:
+        self.answered_by = site.name
+        self._site = site
+        self._fallbacks = fallbacks
+        self._kinds = kinds
+        self._open_channel = open_channel
+        self._channels: dict[str, Channel] = {}
+        self._id = self._sequence = 0
+
+    def invoke(self, op: Invocation) -> Value:
+        self._id = self._id or op.operation + 1
+        self._sequence += 1
+        arguments = Arguments(str(op.key), id=op.operation + 1, client=self._id, sequence=self._sequence)
+        match "write" if op.f == "put" else op.f, op.input:
+            case "read", _:
+                found = self.call("read", arguments)
+                return None if found is None else from_store(str(found))
+            case "get", _:
+                return str(from_store(str(self.call("read", arguments) or "")))
+            case "write", value:
+                self.call("write", arguments._replace(value=to_store(value)))
+                return None
+            case "append", value if "append" in self._kinds:
+                self.call("append", arguments._replace(value=to_store(value)))
+                return None
+            case "cas", (None, value) if "cas" in self._kinds:
+                return self._create(arguments._replace(value=to_store(value)))
+            case "cas", (expected, value) if "cas" in self._kinds:
+                return self.call("cas", arguments._replace(expected=to_store(expected), value=to_store(value)))
+        raise ContractError(f"the store's client has no request for {op.f}: declare one, or choose another --workload")
+
+    def call(self, kind: Kind, arguments: Arguments) -> Result:
+        """Try each server at most once, and only while the request has certainly had no effect."""
+        rejections: list[Rejected] = []
+        tried: set[str] = set()
+        waiting = [self._site.name, self.answered_by, *self._fallbacks]
+        while waiting:
+            name = waiting.pop(0)
+            if name in tried:
+                continue
+            tried.add(name)
+            self.answered_by = name
+            try:
+                return self._channel(name).call(kind, arguments)
+            except Unreachable:
+                if name == self._site.name:
+                    raise
+            except Rejected as rejection:
+                rejections.append(rejection)
+                if rejection.hint:
+                    waiting.insert(0, rejection.hint)
+        self.answered_by = self._site.name
+        raise Refused(str(rejections[0]) + ("; no other server accepted it" if len(tried) > 1 else ""))
+
+    def close(self) -> None:
+        for channel in self._channels.values():
+            channel.close()
+
+    def _create(self, arguments: Arguments) -> Result:
+        """A compare-and-set that expects a missing key. Without a request for that, a read can show that it fails."""
+        if "create" in self._kinds:
+            return self.call("create", arguments)
+        if self.call("read", arguments) is None:
+            raise Refused("the key is missing, and the client has no `create` request")
+        return False
+
+    def _channel(self, name: str) -> Channel:
+        if name not in self._channels:
+            servers = [self._site] if name == self._site.name else self._site.others
+            self._channels[name] = self._open_channel(next(each for each in servers if each.name == name))
+        return self._channels[name]

@@ -1,0 +1,37 @@
+"""The command-line client of a declared store, and the words of command lines."""
+
+import shlex
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from splitbrain.errors import UsageError
+
+from .protocol import StoreProtocol
+
+SCRIPTS: Final = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".pl", ".php", ".exs", ".sh", ".jar", ".dll")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Command(StoreProtocol):
+    """A client for `store` that runs a program for each request: `./kvctl --server {endpoint} get {key}`."""
+
+
+def words_of(line: str, here: Path) -> list[str]:
+    """Split a command line as a shell does. The program and scripts are relative to the folder `here`.
+
+    Other paths stay as they are: a `data.db` left over in that folder must not become the file of all servers.
+    """
+    try:
+        words = shlex.split(line)
+    except ValueError as error:
+        raise UsageError(f"store(): cannot split the command {line!r:.80}: {error}") from None
+    if not words:
+        raise UsageError("store(): a command is empty")
+    if "=" in words[0] or {"&&", "|", ">", "<", "&"}.intersection(words):
+        raise UsageError(f"store(): no shell runs {line!r:.80}: pass variables in `env`, or write sh -c '…'")
+    program, *arguments = words
+    return [
+        str(here / program) if "/" in program else program,
+        *(str(here / word) if word.endswith(SCRIPTS) and (here / word).is_file() else word for word in arguments),
+    ]

@@ -1,0 +1,217 @@
+"""`store`: declares a key-value store by its start command and its requests."""
+
+import sys
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND, Duration
+
+from ..database import SERVER, Database, Group, Program, Site
+from ..external.declare import MINORITY, external
+from ..system import NamedWorkload, System, Tolerance
+from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
+from .command import words_of
+from .fields import OF_ONE_SERVER, OF_OTHER_SERVERS, FieldSettings, require_known_fields
+from .protocol import Arguments, Kind, StoreProtocol
+
+HEAD_START: Final = "5s"
+"""The time in which the first server elects itself. Many servers silently drop a join that comes earlier."""
+METHODS: Final[Mapping[Kind, str]] = {
+    "read": "read",
+    "write": "write",
+    "append": "append",
+    "cas": "cas",
+    "create": "create",
+    "status": "is_leader",
+}
+"""The method of a user's client class for each request."""
+
+
+def store(
+    command: CommandLine | Mapping[str, CommandLine],
+    *,
+    client: StoreProtocol | type,
+    port: int = 0,
+    servers: int = 3,
+    peer: str = "{endpoint}",
+    separator: str = ",",
+    fields: Mapping[str, Callable[[Site], object]] = {},
+    env: Mapping[str, Text] = {},
+    files: Mapping[str, Text] = {},
+    bootstrap: Text = "",
+    join: Text = "",
+    set_up: Callable[[Site], object] | None = None,
+    groups: Mapping[str, Group] = {},
+    localhost_ports: Sequence[int] | Mapping[str, Sequence[int]] = (),
+    durable: bool = True,
+    name: str = "",
+    workloads: Sequence[str | NamedWorkload] = (),
+    options: Mapping[str, tuple[str, ...]] = {},
+    tolerance: Tolerance = MINORITY,
+    liveness: Duration | None = 30 * SECOND,
+    failover: Duration | None = None,
+    starts_within: Duration = Database.starts_within,
+    defaults: Mapping[str, int] = {},
+    world: str = "simulated",
+) -> System:
+    """Declare a key-value store by its start command and its requests. Raises UsageError for a malformed declaration.
+
+    Strings may contain fields such as `{address}` and `{peers}`. Instead of a string, you can pass a function that
+    takes the server's `Site` and returns the finished text.
+
+    Args:
+        command: The command that starts a server in its own empty directory, or a command for each group. The program
+            and scripts are relative to the file that calls `store`.
+        client: An `Http`, `Redis`, `Lines` or `Command` object, or your own client class.
+        port: The port for clients. Each server has its own address, so all use the same port.
+        servers: The default number of servers.
+        peer: The format of each server in `{peers}`, `{cluster}` and `{first}`.
+        separator: The text between the servers of such a list.
+        fields: Your own fields, each a function of the server's `Site`.
+        env: The servers' environment variables.
+        files: The contents of files to create in each server's directory, by name. A name ending in `/` is a folder.
+        bootstrap: Extra arguments for the first start of the first server.
+        join: Extra arguments for the first start of the other servers, which then start one by one.
+        set_up: A function that is called with the first server's `Site` once all servers listen. It is called again
+            if it raises OSError, Refused or Unknown.
+        groups: The kinds of servers, in the order in which they start.
+        localhost_ports: Replaces `port` if servers reach each other at `localhost`. These are the first server's ports,
+            beginning with the one for clients; each further server adds 1. Or the ports of each server, by its name.
+        durable: False if the store keeps nothing on disk. Its servers are then not killed.
+        name: The name in reports. By default, that of the calling file.
+        workloads: By default `register` if the client has `cas`, `kv` if it has `append`, and `read_write`.
+        options: As for `external`. Each option is also a field.
+        tolerance: As for `external`.
+        liveness: As for `external`.
+        failover: As for `external`. Pass 0 if no server takes over from another.
+        starts_within: The time that the servers have to start and to accept a write.
+        defaults: As for `external`.
+        world: As for `external`.
+    """
+    source = Path(sys._getframe(1).f_globals.get("__file__", "store.py")).resolve()
+    for argument, given in {"fields": fields, "env": env, "files": files, "groups": groups, "options": options}.items():
+        if not isinstance(given, Mapping):
+            raise UsageError(f"store(): {argument} is {given!r:.80}: pass a dictionary")
+    kinds = _kinds_of(client)
+    adapter = (StoreAdapterWithRoles if "status" in kinds else StoreAdapter)(
+        command=_commands_by_group(command, groups),
+        client=client,
+        kinds=kinds,
+        settings=FieldSettings(source.parent, peer, separator, fields),
+        env=env,
+        files=files,
+        bootstrap=bootstrap,
+        join=join,
+        after_start=set_up,
+    )
+    _require_valid_templates(adapter, options, groups)
+    _require_port(port, groups, bool(localhost_ports))
+    adapter.ports = (port,) if port else ()
+    adapter.localhost_ports = localhost_ports
+    adapter.groups = _starting_in_turn(groups) if join else groups
+    adapter.programs = _programs(adapter.command.values(), source.parent)
+    adapter.starts_within = starts_within
+    return external(
+        name or source.stem,
+        "a key-value store",
+        adapter,
+        note="" if durable else "the store keeps nothing on disk, so servers are not restarted",
+        workloads=workloads or _workloads_for(kinds),
+        options=options,
+        tolerance=tolerance if durable else replace(tolerance, kill=0, power=0),
+        liveness=liveness,
+        failover=failover,
+        servers=servers,
+        defaults=defaults,
+        world=world,
+    )
+
+
+def _kinds_of(client: object) -> list[Kind]:
+    if isinstance(client, StoreProtocol):
+        return [*client.templates]
+    kinds = [kind for kind, method in METHODS.items() if callable(getattr(client, method, None))]
+    if not (isinstance(client, type) and "read" in kinds and "write" in kinds):
+        raise UsageError(
+            f"store(): client is {client!r:.80}: pass Http(…), Redis(…), Lines(…), Command(…), or a class with the "
+            "methods read(key) and write(key, value)"
+        )
+    return kinds
+
+
+def _workloads_for(kinds: Sequence[Kind]) -> list[str]:
+    needs = {"register": "cas", "kv": "append", "read_write": "write"}
+    return [workload for workload, kind in needs.items() if kind in kinds]
+
+
+def _commands_by_group(
+    command: CommandLine | Mapping[str, CommandLine], groups: Mapping[str, Group]
+) -> Mapping[str, CommandLine]:
+    if not isinstance(command, Mapping):
+        return dict.fromkeys(groups or [SERVER], command)
+    started = {name for name, group in groups.items() if getattr(group, "database", None) is None}
+    if not command or command.keys() != started:
+        raise UsageError(f"store(): command has {[*command]} and groups has {[*groups]}: use the same names in both")
+    return command
+
+
+def _starting_in_turn(groups: Mapping[str, Group]) -> dict[str, Group]:
+    return {
+        name: replace(group, one_by_one=True, head_start=group.head_start or HEAD_START)
+        for name, group in (groups or {SERVER: Group()}).items()
+    }
+
+
+def _programs(commands: Iterable[CommandLine], here: Path) -> dict[str, Program]:
+    """The programs that `--binary` can replace. None is asked for its version, because it might start serving."""
+    paths = sorted({words_of(each, here)[0] for each in commands if isinstance(each, str)})
+    names = [Path(path).name for path in paths]
+    programs = {}
+    for name, path in zip(names, paths, strict=True):
+        if "{" in path or names.count(name) > 1:
+            continue
+        if path == name:
+            programs[name] = Program(f"install it, write ./{name} for a program next to the declaration", version=())
+        else:
+            programs[name] = Program(f"build {path}", places=(path,), version=(), on_path=False)
+    return programs
+
+
+def _require_port(port: object, groups: Mapping[str, Group], has_localhost_ports: bool) -> None:
+    if type(port) is not int or not 0 <= port < 1 << 16:
+        raise UsageError(f"store(): port is {port!r:.80}: pass a number; if it differs by server, pass localhost_ports")
+    for name, group in groups.items():
+        if not isinstance(group, Group):
+            raise UsageError(f"store(): the group {name} is {group!r:.80}: pass a Group, as in Group(2)")
+    each_group_has_one = groups and all(group.port or not group.clients for group in groups.values())
+    if not (port or has_localhost_ports or each_group_has_one):
+        raise UsageError("store(): pass `port`, the port at which a server listens for clients")
+
+
+def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], groups: Iterable[str]) -> None:
+    settings = adapter.settings
+    for name, function in settings.custom.items():
+        if not callable(function):
+            raise UsageError(f"store(): the field {name} is {function!r:.80}: pass a function, as in lambda site: …")
+    if not isinstance(settings.peer, str):
+        raise UsageError("store(): peer must be a string: compute its parts with `fields`")
+    of_peer = (*OF_ONE_SERVER, *settings.custom, *options)
+    of_server = (*of_peer, *OF_OTHER_SERVERS, *groups)
+    require_known_fields("peer", settings.peer, of_peer)
+    require_known_fields("bootstrap", adapter.bootstrap, of_server)
+    require_known_fields("join", adapter.join, of_server)
+    for command in adapter.command.values():
+        require_known_fields("command", command, (*of_server, "join"))
+    for name, text in adapter.env.items():
+        require_known_fields(f"env[{name!r}]", text, (*of_server, "join"))
+    for name, text in adapter.files.items():
+        require_known_fields("a name in files", name, [each for each in of_peer if each not in ("here", "directory")])
+        require_known_fields(f"files[{name!r}]", text, of_server)
+        if Path(name).is_absolute() or ".." in Path(name).parts:
+            raise UsageError(f"store(): the file {name} is outside the server's directory: pass a relative path")
+    if isinstance(adapter.client, StoreProtocol):
+        for name, template in (*adapter.client.templates.items(), *getattr(adapter.client, "headers", {}).items()):
+            require_known_fields(name, template, (*Arguments._fields, *of_server))

@@ -1,0 +1,108 @@
+"""Format fields such as `{address}` and `{peers}` in commands, files and requests."""
+
+import re
+import shlex
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
+from string import Formatter
+from typing import Final
+
+from splitbrain.errors import UsageError
+
+from ..database import Site
+
+OF_SITE: Final = ("name", "number", "address", "port", "endpoint", "directory", "group")
+OF_ONE_SERVER: Final = (*OF_SITE, "index", "member", "count", "here")
+OF_OTHER_SERVERS: Final = ("peers", "cluster", "first")
+_FIELD_OR_BRACE: Final = re.compile(r"(\{[A-Za-z_][\w.-]*(?::\d+d?)?\})|[{}]")
+
+
+@dataclass(frozen=True)
+class FieldSettings:
+    """The arguments of `store` that define fields. `here` is the folder of the declaration."""
+
+    here: Path
+    peer: str
+    separator: str
+    custom: Mapping[str, Callable[[Site], object]]
+
+
+class Fields:
+    """The fields of one server, and `extra` ones. With `quotes_paths`, a path remains one word of a command."""
+
+    def __init__(self, settings: FieldSettings, site: Site, *, quotes_paths: bool = False, **extra: object) -> None:
+        self._settings = settings
+        self._site = site
+        self._quotes_paths = quotes_paths
+        self._extra = extra
+
+    def fill(self, template: str) -> str:
+        return _format_string(template).format_map(self)
+
+    def __getitem__(self, name: str) -> object:
+        value = self._extra[name] if name in self._extra else self._value(name)
+        return shlex.quote(str(value)) if self._quotes_paths and isinstance(value, Path) else value
+
+    def __getattr__(self, name: str) -> object:
+        """For `{first.address}`."""
+        return self[name]
+
+    def __str__(self) -> str:
+        """For `{first}`, and for the entries of `{peers}`."""
+        return self.fill(self._settings.peer)
+
+    def _value(self, name: str) -> object:
+        site, settings = self._site, self._settings
+        if name in settings.custom:
+            return settings.custom[name](site)
+        if name in OF_SITE:
+            return getattr(site, name)
+        group = {each.name: Fields(settings, each) for each in site.servers(site.group)}
+        match name:
+            case "here":
+                return settings.here
+            case "index":
+                return site.number - 1
+            case "member":
+                return [*group].index(site.name) + 1
+            case "count":
+                return len(group)
+            case "first":
+                return next(iter(group.values()))
+            case "cluster":
+                listed = [*group.values()]
+            case "peers":
+                listed = [fields for server, fields in group.items() if server != site.name]
+            case _ if name in site.options:
+                return site.options[name]
+            case _:
+                listed = [Fields(settings, each) for each in site.servers(name)]
+        return settings.separator.join(map(str, listed))
+
+
+def require_known_fields(argument: str, template: object, known: Collection[str]) -> None:
+    """Raises UsageError unless the template is a function, or a string with only these fields."""
+    if callable(template):
+        return
+    if not isinstance(template, str):
+        raise UsageError(f"store(): {argument} is {template!r:.80}: pass a string or a function")
+    try:
+        used = [name for _, name, _, _ in Formatter().parse(_format_string(template)) if name is not None]
+    except ValueError as error:
+        raise UsageError(f"store(): {argument}: {error}: double all literal braces, or none") from None
+    for name in used:
+        if (name.removeprefix("first.") if "first" in known else name) not in known:
+            raise UsageError(f"store(): {argument} has the unknown field {{{name}}}: choose among {', '.join(known)}")
+
+
+@lru_cache(256)
+def _format_string(template: str) -> str:
+    """Double the braces that belong to no field, as in `{"key": "{key}"}`, unless the author has done so.
+
+    JSON never contains `{{`, so that tells the two styles apart.
+    """
+    if "{{" in template:
+        return template
+    return _FIELD_OR_BRACE.sub(lambda found: found[1] or found[0] * 2, template)

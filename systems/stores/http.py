@@ -1,0 +1,102 @@
+"""The HTTP client of a declared store. No I/O."""
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+import h11
+
+from splitbrain.errors import UsageError
+
+from .protocol import Codec, TcpProtocol
+from .responses import Pattern, Response, text_of
+
+_REQUEST: Final = re.compile(r"([A-Z]+) +(/\S*)\s*(.*)", re.DOTALL)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Http(TcpProtocol):
+    """A client for `store` whose requests are a method, a path and an optional body: `PUT /kv/{key} {value}`."""
+
+    missing: Pattern = 404
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        for template in self.templates.values():
+            if isinstance(template, str):
+                _parts(template)
+
+    def codec(self, endpoint: str, fill: Callable[[str], str]) -> Codec:
+        closing = {} if self.keep_alive else {"Connection": "close"}
+        return _HttpCodec({"Host": endpoint, **closing, **self.headers}, fill)
+
+    def is_rejection(self, response: Response, names_other_server: Callable[[], object]) -> bool:
+        """A 302 to the same server may lead to the result of a request that was carried out, as a 303 does."""
+        if response.status in (307, 308) or (response.status in (301, 302) and names_other_server()):
+            return True
+        return super().is_rejection(response, names_other_server)
+
+
+class _HttpCodec:
+    _head: h11.Response
+
+    def __init__(self, headers: Mapping[str, str], fill: Callable[[str], str]) -> None:
+        self._headers = headers
+        self._fill = fill
+        self._http = h11.Connection(h11.CLIENT)
+        self._body = bytearray()
+
+    @property
+    def is_reusable(self) -> bool:
+        return self._http.our_state is self._http.their_state is h11.DONE and not any(self._http.trailing_data)
+
+    def encode(self, request: str) -> bytes:
+        method, path, text = _parts(request)
+        body = text.encode()
+        headers = {name.title(): self._fill(value) for name, value in self._headers.items()}
+        if body:
+            headers.setdefault("Content-Type", _content_type(text))
+        if body or method != "GET":
+            headers["Content-Length"] = str(len(body))
+        if self._http.our_state is h11.DONE:
+            self._http.start_next_cycle()
+        self._body.clear()
+        try:
+            head = self._http.send(h11.Request(method=method, target=path, headers=[*headers.items()]))
+        except (h11.LocalProtocolError, UnicodeError) as error:
+            raise UsageError(f"Http(): cannot send {request!r:.80}: {error}") from None
+        return head + (self._http.send(h11.Data(body)) if body else b"") + self._http.send(h11.EndOfMessage())
+
+    def decode(self, data: bytes) -> Response | None:
+        self._http.receive_data(data)
+        try:
+            while (event := self._http.next_event()) is not h11.NEED_DATA:
+                if type(event) is h11.Response:
+                    self._head = event
+                elif type(event) is h11.Data:
+                    self._body += event.data
+                elif type(event) is h11.EndOfMessage:
+                    return self._response()
+        except h11.RemoteProtocolError as error:
+            if data:  # Otherwise the response is only incomplete.
+                raise ValueError(f"invalid HTTP: {error!s:.80}") from None
+        return None
+
+    def _response(self) -> Response:
+        status = self._head.status_code
+        headers = {text_of(name).lower(): text_of(value) for name, value in self._head.headers.raw_items()}
+        return Response(text_of(self._body), status, headers, is_error=status >= 300)
+
+
+def _parts(request: str) -> tuple[str, ...]:
+    if not (found := _REQUEST.fullmatch(request)):
+        raise UsageError(f'Http(): {request!r:.80} must begin with a method and a path, as in "GET /kv/{{key}}"')
+    return found.groups()
+
+
+def _content_type(body: str) -> str:
+    if body[0] in '{["':
+        return "application/json"
+    return "application/x-www-form-urlencoded" if re.match(r"\w+=", body) else "text/plain"

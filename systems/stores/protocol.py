@@ -1,0 +1,152 @@
+"""What all ready-made clients share: the requests of a store, and the meaning of its responses. No I/O."""
+
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
+
+from splitbrain.errors import UsageError
+
+from .responses import Extractor, Pattern, Response, extract, is_pattern, matches
+from .values import STORED
+
+Kind: TypeAlias = Literal["read", "write", "append", "cas", "create", "status", "join"]
+Result: TypeAlias = str | bool | None
+"""A read returns the value, or None for a missing key. Other requests return whether they succeeded."""
+
+KINDS: Final[tuple[Kind, ...]] = ("read", "write", "append", "cas", "create", "status", "join")
+_NO_ERROR: Final = re.compile(r'"\w*(err|wrong)\w*":\s*(null|false|0|""|"ok"|\[\])', re.IGNORECASE)
+_FAILURE: Final = re.compile(
+    r"\b(err|no\b|not|cannot|unable|invalid|unknown|unavailable)"
+    r"|error|fail|false|wrong|time.{0,2}out|redirect|retry|reject|refused|abort",
+    re.IGNORECASE,
+)
+
+
+class Arguments(NamedTuple):
+    """The fields of one request. `id` is unique in the run, and `sequence` counts the operations of `client`."""
+
+    key: str = ""
+    value: str = ""
+    expected: str = ""
+    id: int = 0
+    client: int = 0
+    sequence: int = 0
+
+
+Template: TypeAlias = str | Callable[[Arguments], str]
+
+
+class UnrecognizedError(Exception):
+    """The response matches no pattern of the declaration."""
+
+
+class Codec(Protocol):
+    """The state of one connection. It turns requests into bytes, and bytes into responses."""
+
+    def encode(self, request: str) -> bytes: ...
+
+    def decode(self, data: bytes) -> Response | None:
+        """The response, once it is complete. Empty `data` ends the stream. Raises ValueError for malformed data."""
+
+    @property
+    def is_reusable(self) -> bool:
+        """Whether another request may follow. Surplus bytes would be mistaken for its response."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class StoreProtocol:
+    """The base of `Http`, `Redis`, `Lines` and `Command`. docs/reference/stores.md explains the fields."""
+
+    write: Template
+    read: Template
+    append: Template | None = None
+    cas: Template | None = None
+    create: Template | None = None
+    status: Template | None = None
+    join: Template | None = None
+
+    value: "Extractor | None" = None
+    ok: "Pattern | None" = None
+    missing: Pattern = ()
+    not_leader: Pattern = ()
+    mismatch: Pattern = ()
+    leader: Pattern = ()
+
+    has_status_codes: ClassVar[bool] = True
+
+    def __post_init__(self) -> None:
+        name = type(self).__name__
+        for field in ("ok", "missing", "not_leader", "mismatch", "leader"):
+            given = getattr(self, field)
+            if not is_pattern(given) and (field, given) != ("ok", None):
+                raise UsageError(f"{name}(): {field} is {given!r:.80}: pass a status, a phrase, a function or a tuple")
+            if isinstance(given, int) and not self.has_status_codes:
+                raise UsageError(f'{name}(): this protocol has no status codes: pass the phrase {field}="{given}"')
+        if not (isinstance(self.value, str | re.Pattern | None) or callable(self.value)):
+            raise UsageError(f'{name}(): value is {self.value!r:.80}: pass a JSON path, or a phrase with "{{value}}"')
+        if self.cas and self.mismatch == ():
+            raise UsageError(f"{name}(): cas needs `mismatch`, the response to a comparison that fails")
+        if bool(self.status) != (self.leader != ()):
+            raise UsageError(f"{name}(): pass both `status` (a request) and `leader` (the leader's response to it)")
+        for kind, template in self.templates.items():
+            for field in _NEEDED_FIELDS.get(kind, ()):
+                if isinstance(template, str) and f"{{{field}}}" not in template:
+                    raise UsageError(f"{name}(): {kind}={template!r:.80} lacks the field {{{field}}}")
+
+    @property
+    def templates(self) -> dict[Kind, Template]:
+        return {kind: getattr(self, kind) for kind in KINDS if getattr(self, kind) is not None}
+
+    def is_rejection(self, response: Response, names_other_server: Callable[[], object]) -> bool:
+        """Whether the request has certainly had no effect, so that another server may get it."""
+        return matches(self.not_leader, response)
+
+    def result(self, kind: Kind, response: Response) -> Result:
+        """The meaning of a response that is no rejection. Raises UnrecognizedError."""
+        if kind == "status":
+            return matches(self.leader, response)
+        if kind == "read":
+            if matches(self.missing, response):
+                return None
+            if not response.is_error and (value := self._value_in(response)):
+                return value
+        elif kind in ("cas", "create") and matches(self.mismatch, response):
+            return False
+        elif not response.is_error and self._is_acknowledged(kind, response):
+            return True
+        raise UnrecognizedError
+
+    def _value_in(self, response: Response) -> str:
+        """Without `value`, only its form tells a value from an error message."""
+        if self.value is not None:
+            return extract(self.value, response)
+        text = response.text.strip('"')
+        return text if STORED.fullmatch(text) else ""
+
+    def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
+        """Many servers report failures as `200 {"success": false}`. In doubt the outcome is unknown, which is safe."""
+        if self.ok is not None and kind != "join":
+            return matches(self.ok, response)
+        return not _FAILURE.search(_NO_ERROR.sub("", response.text))
+
+
+@dataclass(frozen=True, kw_only=True)
+class TcpProtocol(StoreProtocol, ABC):
+    """A protocol with one response for each request on a TCP connection."""
+
+    keep_alive: bool = True
+
+    @abstractmethod
+    def codec(self, endpoint: str, fill: Callable[[str], str]) -> Codec:
+        """The codec for a new connection. `fill` replaces the fields of the current request in a template."""
+
+
+_NEEDED_FIELDS: Final[dict[Kind, tuple[str, ...]]] = {
+    "read": ("key",),
+    "write": ("key", "value"),
+    "append": ("key", "value"),
+    "create": ("key", "value"),
+    "cas": ("key", "expected", "value"),
+}

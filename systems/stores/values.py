@@ -1,0 +1,29 @@
+"""Converts between the values of a history and the strings that a store holds.
+
+    history    7      "7 8 "     "7 f0a9…" (a large value)
+    store      "7"    "7_8_"     "7_f0a9…"
+
+So a value needs no escaping in a URL, in JSON, in a line or in a command.
+"""
+
+import re
+from typing import Final
+
+from splitbrain.errors import ContractError
+from splitbrain.histories.operation import Value
+
+STORED: Final = re.compile(r"[0-9]+(_[0-9a-f]*)*")
+"""The form of every value that is sent to a store, also after appends."""
+_NUMBER: Final = re.compile(r"0|[1-9][0-9]{0,17}")
+
+
+def to_store(value: Value) -> str:
+    """Raises ContractError for a value that would not be read back as it is."""
+    text = str(value).replace(" ", "_")
+    if not STORED.fullmatch(text) or from_store(text) != value:
+        raise ContractError(f"a declared store cannot hold {value!r:.80}: let the workload write integers from 0")
+    return text
+
+
+def from_store(text: str) -> int | str:
+    return int(text) if _NUMBER.fullmatch(text) else text.replace("_", " ")

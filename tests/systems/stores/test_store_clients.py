@@ -1,0 +1,227 @@
+"""The ready-made clients against scripted servers: what a response means, and when a request is sent again."""
+
+import re
+from dataclasses import replace
+from itertools import count
+from typing import Any
+
+import pytest
+from store_clients import ADDRESSES, Client
+
+from splitbrain import Command, ContractError, Http, Lines, Redis, Refused, Site, Unknown
+
+HTTP = Http(write="PUT /kv/{key} {value}", read="GET /kv/{key}", not_leader=409)
+LINES = Lines(write="set {key} {value}", read="get {key}", missing="none", not_leader="follower")
+CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n12\r\n1\r\n3\r\n0\r\n\r\n"
+
+
+def http(status: int, body: str = "", location: str = "") -> bytes:
+    header = f"Location: {location}\r\n" if location else ""
+    return f"HTTP/1.1 {status} X\r\n{header}Content-Length: {len(body)}\r\n\r\n{body}".encode()
+
+
+class Servers:
+    """Each server has a response for each request: bytes, or a list of packets. Servers without any are down."""
+
+    def __init__(self, **responses: list[Any]) -> None:
+        self.responses = responses
+        self.asked: list[str] = []
+        self.requests: list[bytes] = []
+        self.connections = 0
+
+    def __call__(self, address: str, port: int, timeout: float) -> "Link":
+        name = next(name for name, its in ADDRESSES.items() if its == address)
+        if name not in self.responses:
+            raise ConnectionRefusedError
+        self.connections += 1
+        return Link(self, name)
+
+
+class Link:
+    def __init__(self, servers: Servers, name: str) -> None:
+        self.servers, self.name, self.packets = servers, name, []
+
+    def settimeout(self, seconds: float) -> None:
+        self.error = TimeoutError if seconds else BlockingIOError
+
+    def sendall(self, data: bytes) -> None:
+        self.servers.asked.append(self.name)
+        self.servers.requests.append(data)
+        response = self.servers.responses[self.name].pop(0)
+        self.packets += response if isinstance(response, list) else [response]
+
+    def recv(self, size: int) -> bytes:
+        if not self.packets:
+            raise self.error
+        return self.packets.pop(0)
+
+    def close(self) -> None:
+        pass
+
+
+@pytest.mark.parametrize(
+    ("protocol", "response", "expected"),
+    [
+        (HTTP, http(200, "7\n"), 7),
+        (HTTP, http(200, '"7"'), 7),
+        (HTTP, http(404), None),
+        (HTTP, http(200), Unknown),
+        (HTTP, http(500, "7"), Unknown),
+        (HTTP, http(200, "no leader"), Unknown),
+        (HTTP, b"-ERR\r\n\r\n", Unknown),
+        (HTTP, [b"HTTP/1.0 200 OK\r\n\r\n", b"7", b""], 7),
+        (replace(HTTP, missing=""), http(200), None),
+        (replace(HTTP, missing=""), http(503), Unknown),
+        (replace(HTTP, value="{value}"), http(200, "7garbage"), "7garbage"),
+        (replace(HTTP, value="rows.0.v"), http(200, '{"rows": [{"v": "7"}]}'), 7),
+        (replace(HTTP, value="rows.0.v"), http(200, '{"rows": []}'), Unknown),
+        (replace(HTTP, value='"{key}": "{value}"'), http(200, '{"x":"7"}'), 7),
+        (replace(HTTP, value="v"), http(200, '{"v": "", "error": "timeout"}'), Unknown),
+        (replace(HTTP, value="v", missing='"found": false'), http(200, '{"found":false}'), None),
+        (Redis(), b"$-1\r\n", None),
+        (Redis(), b"-ERR 7\r\n", Unknown),
+        (Redis(), b"$1\r\n777\r\n", Unknown),
+        (Redis(value="1"), b"*2\r\n:5\r\n$1\r\n7\r\n", 7),
+        (LINES, b"503 busy\n", Unknown),
+        (replace(LINES, value="OK {value}", missing="OK 1"), b"OK 12\n", 12),
+        (replace(LINES, until=None), [b"1", b"2", b""], 12),
+    ],
+)
+def test_reads(protocol: Any, response: Any, expected: object) -> None:
+    assert Client(protocol, Servers(n1=[response]))("read") == expected
+
+
+@pytest.mark.parametrize(
+    ("protocol", "response", "expected"),
+    [
+        (HTTP, http(204), None),
+        (HTTP, http(200, '{"success": true, "error": null, "node": "n1"}'), None),
+        (HTTP, http(200, '{"success": false}'), Unknown),
+        (HTTP, http(200, '{"Err": "ErrWrongLeader"}'), Unknown),
+        (HTTP, http(404), Unknown),
+        (HTTP, http(503, "try n2"), Unknown),
+        (HTTP, http(302, location="/done"), Unknown),
+        (HTTP, http(303, location="http://n2/done"), Unknown),
+        (HTTP, [], Unknown),
+        (HTTP, b"", Unknown),
+        (replace(HTTP, ok="ok"), http(500, '{"ok": false}'), Unknown),
+        (replace(HTTP, ok=200), http(200, '{"existed": false}'), None),
+        (Redis(), b"$-1\r\n", Unknown),
+        (Redis(), b"-TIMEOUT\r\n", Unknown),
+        (LINES, b"NOT OK\n", Unknown),
+    ],
+)
+def test_writes_that_must_not_be_retried(protocol: Any, response: Any, expected: object) -> None:
+    servers = Servers(n1=[response], n2=[], n3=[])
+    assert Client(protocol, servers)("write", 7) == expected
+    assert servers.asked == ["n1"]
+
+
+@pytest.mark.parametrize(
+    ("protocol", "response"),
+    [
+        (HTTP, http(200, "123")),
+        (HTTP, b"HTTP/1.1 100 Continue\r\n\r\n" + CHUNKED),
+        (Redis(), b"$3\r\n123\r\n"),
+        (LINES, b"123\r\n"),
+        (replace(LINES, greeting="ready\n", until="END\n"), b"9\nready\n123\nEND\n"),
+        (replace(LINES, until=re.compile("}"), value="v"), b'{"v": 123}'),
+    ],
+)
+def test_split_and_truncated_responses(protocol: Any, response: bytes) -> None:
+    for cut in range(1, len(response)):
+        assert Client(protocol, Servers(n1=[[response[:cut], response[cut:]]]))("read") == 123
+        assert Client(protocol, Servers(n1=[[response[:cut], b""]]))("read") is Unknown
+
+
+@pytest.mark.parametrize(
+    ("protocol", "rejection", "success"),
+    [
+        (HTTP, http(409, '{"me": "n1", "leader": "127.0.0.3:9000"}'), http(200)),
+        (HTTP, http(307, location="http://127.0.0.3:7000/kv/x"), http(200)),
+        (HTTP, http(302, location="http://n3:7000/kv/x"), http(200)),
+        (Redis(), b"-MOVED 1 127.0.0.3:7000\r\n", b"+OK\r\n"),
+        (LINES, b"ERR_FOLLOWER of n3.\n", b"ok\n"),
+    ],
+)
+def test_each_operation_starts_at_its_own_server_and_follows_hints(protocol: Any, rejection: Any, success: Any) -> None:
+    servers = Servers(n1=[rejection] * 2, n2=[], n3=[success] * 2)
+    client = Client(protocol, servers)
+    assert client("write", 1) is client("write", 2) is None
+    assert (servers.asked, servers.connections, client.connection.answered_by) == (["n1", "n3"] * 2, 2, "n3")
+
+
+def test_an_operation_fails_only_if_every_attempt_was_rejected() -> None:
+    assert Client(HTTP, Servers(n1=[http(409, "n3")], n3=[http(409, "n1")]))("write", 1) is Refused
+    assert Client(HTTP, Servers(n1=[http(409)], n2=[b""], n3=[]))("write", 1) is Unknown
+
+
+@pytest.mark.parametrize("first", [b"1\n2\n", [b"1\n", b"2\n"], [b"1\n", b""]])
+def test_a_closed_connection_or_one_with_surplus_data_is_not_reused(first: Any) -> None:
+    client = Client(LINES, Servers(n1=[first, b"3\n"]))
+    assert [client("read"), client("read")] == [1, 3]
+
+
+def test_json_requests_and_session_fields() -> None:
+    protocol = replace(HTTP, append='POST /a {"k": "{key}", "v": {"s": "{value}"}}', headers={"X-Seq": "{sequence}"})
+    servers = Servers(n1=[http(200, "1_2_"), http(200)])
+    client = Client(protocol, servers)
+    assert [client("get"), client("append", "3 ")] == ["1 2 ", None]
+    assert servers.requests[1] == (
+        b"POST /a HTTP/1.1\r\nHost: 127.0.0.1:7000\r\nX-Seq: 2\r\nContent-Type: application/json\r\n"
+        b'Content-Length: 28\r\n\r\n{"k": "x", "v": {"s": "3_"}}'
+    )
+
+
+def test_compare_and_set() -> None:
+    protocol = replace(LINES, cas="cas {key} {expected} {value}", mismatch="differs")
+    client = Client(protocol, Servers(n1=[b"ok\n", b"differs\n", b"busy\n", b"2\n", b"none\n"]))
+    assert [client("cas", (old, 2)) for old in (1, 1, 1, None, None)] == [True, False, Unknown, False, Refused]
+
+
+def test_an_impure_request_function_is_refused() -> None:
+    numbers = count()
+    with pytest.raises(ContractError, match="would not replay"):
+        Client(replace(LINES, read=lambda op: f"get {next(numbers)}"), Servers(n1=[]))("read")
+
+
+@pytest.mark.parametrize("value", ["7", "a b", -1, None])
+def test_a_value_that_would_come_back_changed_is_refused(value: Any) -> None:
+    with pytest.raises(ContractError, match="cannot hold"):
+        Client(LINES, Servers(n1=[]))("write", value)
+
+
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        ("echo connecting >&2; echo 7", 7),
+        ("echo not found >&2; exit 1", None),
+        ("echo 7; exit 1", Unknown),
+        ("test {name} = n3 || exit 3; echo {number}", 3),
+    ],
+)
+def test_command_line_client(script: str, expected: object) -> None:
+    protocol = Command(write="true {key} {value}", read=f"sh -c '{script}' {{key}}", missing="not found", not_leader=3)
+    assert Client(protocol, None)("read") == expected
+
+
+def test_client_class() -> None:
+    class Own:
+        def __init__(self, site: Site) -> None:
+            self.number = site.number
+
+        def read(self, key: str) -> str:
+            if self.number == 1:
+                raise Refused("the leader is n3")
+            return str(self.number)
+
+        def write(self, key: str, value: str) -> None:
+            raise RuntimeError("deadline exceeded")
+
+        def append(self, key: str, value: str) -> bool:
+            return False
+
+    client = Client(Own, None)
+    assert [client("read"), client("write", 1)] == [3, Unknown]
+    with pytest.raises(ContractError, match="append returned False"):
+        client("append", "1 ")
