@@ -28,6 +28,7 @@ nav:
       - tutorial/campaign.md
   - How-to guides:
       - how-to/bundled.md
+      - how-to/own-store.md
       - how-to/own-server.md
       - how-to/applications.md
       - how-to/own-service.md
@@ -43,6 +44,7 @@ nav:
   - Reference:
       - reference/commands.md
       - reference/api.md
+      - reference/stores.md
       - reference/adapters.md
       - reference/faults.md
       - reference/limits.md

@@ -111,7 +111,7 @@ def store(
     _require_port(port, groups, bool(localhost_ports))
     adapter.ports = (port,) if port else ()
     adapter.localhost_ports = localhost_ports
-    adapter.groups = _starting_in_turn(groups) if join else groups
+    adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups
     adapter.programs = _programs(adapter.command.values(), source.parent)
     adapter.starts_within = starts_within
     return external(

@@ -127,9 +127,10 @@ class StoreProtocol:
 
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """Many servers report failures as `200 {"success": false}`. In doubt the outcome is unknown, which is safe."""
-        if self.ok is not None and kind != "join":
-            return matches(self.ok, response)
-        return not _FAILURE.search(_NO_ERROR.sub("", response.text))
+        if self.ok is not None and matches(self.ok, response):
+            return True
+        uses_default = self.ok is None or (kind == "join" and self.has_status_codes)
+        return uses_default and not _FAILURE.search(_NO_ERROR.sub("", response.text))
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -12,6 +12,7 @@ from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.loss import Loss
 from splitbrain.support.units import length_of
 from splitbrain.systems.database import Database, Site
+from splitbrain.systems.stores.adapter import is_sans_io
 
 from ..assertions.files import AssertionFiles
 from ..processes.clients.launcher import Caller
@@ -72,7 +73,10 @@ class TracedServer(Server):
         self._assertions = assertions
 
     def prepare(self) -> None:
-        self._call(adapter_calls.prepare)
+        if is_sans_io(self.database):  # Its workers run in the bench, where the directory has another path.
+            self.database.write_files(self.site, self._directory)
+        else:
+            self._call(adapter_calls.prepare)
 
     def wipe(self) -> None:
         shutil.rmtree(self._directory)

@@ -21,6 +21,7 @@ from ..processes.launch import search_path
 from ..processes.networks.link import CHUNK
 from .call_log import ADAPTER
 from .environment import of_adapter
+from .inline_workers import InlineWorker
 from .machine import Machine
 from .simulation import WORKSPACE, Simulation
 from .turns import SimulatedClock
@@ -195,11 +196,11 @@ class SimulatedMailbox(Mailbox[T]):
         self.add(event)
 
     def watch(self, line: Line, read: Callable[[], None]) -> None:
-        assert isinstance(line, TracedLine)
+        assert isinstance(line, TracedLine | InlineWorker)
         line.heard = read
 
     def forget(self, line: Line) -> None:
-        assert isinstance(line, TracedLine)
+        assert isinstance(line, TracedLine | InlineWorker)
         line.heard = None
 
     def get(self, timeout: float | None) -> T | None:

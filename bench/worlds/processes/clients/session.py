@@ -1,16 +1,17 @@
 """Carries out the operations of one client on its connection, and turns errors into outcomes."""
 
 import socket
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from time import monotonic, monotonic_ns, sleep
 from typing import Final, Protocol, TypeAlias
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
-from splitbrain.systems.database import Connection, Database, Dial, Refused, Site, Unknown, end, outcome_of
+from splitbrain.support.units import SECOND
+from splitbrain.systems.database import Connection, Database, Dial, Refused, Site, Unknown, Unreachable, end, outcome_of
 from splitbrain.systems.large_values import small_value, with_large_values
 
 from ...file_limit import out_of_files
@@ -29,6 +30,13 @@ class Connector(Protocol):
     def connect(self, site: Site) -> Connection: ...
 
 
+class Clock(Protocol):
+    """The module `time`, or the virtual time of a worker in the bench."""
+
+    def monotonic_ns(self) -> int: ...
+    def sleep(self, seconds: float, /) -> None: ...
+
+
 class Session:
     """Connects to `site` when it has no connection. `sends_to` is told the server before each operation is sent.
 
@@ -36,7 +44,9 @@ class Session:
     called for it and when it returned, by the machine's monotonic clock (nanoseconds).
     """
 
-    def __init__(self, connector: Connector, database: Database, sends_to: Callable[[str], None]) -> None:
+    def __init__(
+        self, connector: Connector, database: Database, sends_to: Callable[[str], None], clock: Clock = time
+    ) -> None:
         self.site: Site | None = None
         self.server = ""
         self.span = (0, 0)
@@ -45,6 +55,7 @@ class Session:
         self._connector = connector
         self._database = database
         self._sends_to = sends_to
+        self._clock = clock
         self._connection: Connection | None = None
         self._dialled: set[str] = set()
         """The servers that the connection has reached by `site.connect`."""
@@ -76,7 +87,8 @@ class Session:
         return bool(getattr(self._connection, "reconnects", False))
 
     def _carry_out(self, op: Invocation) -> Result:
-        now, before = monotonic(), self._asked
+        monotonic_ns, sleep = self._clock.monotonic_ns, self._clock.sleep
+        now, before = monotonic_ns() / SECOND, self._asked
         self._asked = now
         if now - before > self._database.longest_silence:
             self.renew()
@@ -102,6 +114,9 @@ class Session:
                 self.server = self._server()
                 if not isinstance(reason, Refused):
                     self.disconnect()
+            if isinstance(reason, Unreachable):
+                self.disconnect()
+                sleep(REST)
             return outcome_of(op, reason), None, _words(reason)
         self.span, self.server = (started, monotonic_ns()), self._server()
         return "ok", output, None

@@ -184,6 +184,18 @@ def serve(
         session.disconnect()
 
 
+def answer_to(order: Order, session: Session) -> Answer:
+    """Carry out the operation of an order."""
+    (operation, process, f, key, given, time, node), site, renew = order
+    op = Invocation(operation=operation, process=process, f=f, key=key, input=given, time=time, node=node)
+    if site is not None:
+        session.site = _unpacked(site)
+    if renew:
+        session.renew()
+    outcome, output, error = session.carry_out(op)
+    return outcome, output, error, session.server, session.span
+
+
 def move(place: Place) -> None:
     """Move to the place. With namespaces this must be the only thread. Raises WorldError if the kernel refuses."""
     try:
@@ -274,18 +286,12 @@ def _dismiss(workers: Iterable[int]) -> None:
 
 
 def _obey(session: Session, order: Order) -> bytes:
-    (operation, process, f, key, given, time, node), site, renew = order
-    op = Invocation(operation=operation, process=process, f=f, key=key, input=given, time=time, node=node)
-    if site is not None:
-        session.site = _unpacked(site)
-    if renew:
-        session.renew()
-    outcome, output, error = session.carry_out(op)
-    answer: Answer = outcome, output, error, session.server, session.span
+    answer = answer_to(order, session)
     try:
         return pickle.dumps(answer)
     except Exception:
-        what = f"client {op.node} answered {op.f} with {output!r:.80}"
+        _, _, f, *_, node = order[0]
+        what = f"client {node} answered {f} with {answer[1]!r:.80}"
         raise ContractError(f"{what}: give None, a number, a text, or a list or dictionary of these") from None
 
 

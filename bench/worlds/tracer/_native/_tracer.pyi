@@ -11,6 +11,11 @@ def serve() -> NoReturn:
     """Answer the requests on standard input until it ends, then end this process."""
 
 @type_check_only
+class InlineHooks(Protocol):
+    def run(self) -> int: ...
+    def establish(self, end: int, /) -> None: ...
+    def fail(self, end: int, error: int, /) -> None: ...
+
 class MachineHooks(Protocol):
     def answer(self, question: bytes, time: int, delay: int, /) -> bytes:
         """The answer to a question in the middle of a slice (points.hpp), which comes after `delay`."""
@@ -50,6 +55,8 @@ class Loop:
 
     # Machines
     def add_machine(self, hooks: MachineHooks, is_on_network: bool, wall: int, /) -> int: ...
+    def add_inline_machine(self, hooks: InlineHooks, /) -> int:
+        """A running machine whose slices are calls of `hooks.run`."""
     def report_all(self, machine: int, all: bool, /) -> None:
         """Otherwise a machine on the network reports only an exit, a remark, and work on files."""
     def watch(self, machine: int, descriptor: int, hear: Callable[[], None], /) -> None:

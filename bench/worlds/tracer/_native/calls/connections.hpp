@@ -90,6 +90,18 @@ inline void dial(Thread& thread, Channel& socket, Endpoint& end, const Address& 
     hand_over(thread.node(), connection, {*near, *far});
 }
 
+// Dials for a client that runs in the bench (../../inline_machine.py), which makes the near end itself.
+inline void dial_for_bench(uint32_t host, Place to) {
+    Place from = source(host, {0, free_port(host)}, to);
+    uint32_t near_end = next_number(), far_end = next_number();
+    Descriptor far = local_socket(has_network(to.address) ? to.address : no_host);
+    fix_send_buffer(*far);
+    give_name(far, far_end);
+    dialled[far_end] = {to.address, from, to};
+    static Node bench;
+    hand_over(bench, {Handover::connection, host, from.port, to, near_end}, {*far});
+}
+
 // A local socket can be connected only once. So the program gets a new one, with the same options and binding.
 inline void renew(Thread& thread, Channel& socket, Endpoint& old) {
     replace_by_local_socket(thread, thread.argument(0), socket.copy);

@@ -149,8 +149,7 @@ private:
         } else if (end.is_closed()) {
             if (flag != Flag::rst) reset(end, now());
         } else if (flag == Flag::syn_ack) {
-            std::string filler(end.filler, 0);
-            or_raise(recv(*end.socket, filler.data(), filler.size(), 0));
+            end_handshake(end);
             establish(end);
             watch(end);
             wake(end);
@@ -175,6 +174,13 @@ private:
         send(end, Flag::syn_ack, now());
         watch(end);
         wake(end);
+    }
+
+    // Tells the program that dials.
+    void end_handshake(End& end) {
+        if (end.is_inline()) return void(call_method(end.machine->hooks, "establish", end.number));
+        std::string filler(end.filler, 0);
+        or_raise(recv(*end.socket, filler.data(), filler.size(), 0));
     }
 
     void establish(End& end) {
@@ -239,6 +245,7 @@ private:
 
     // The program gets the error once the end is closed.
     void give_error(End& end, int error) {
+        if (end.is_inline()) return void(call_method(end.machine->hooks, "fail", end.number, int64_t{error}));
         requests_.ask({Command::reset}, std::to_string(end.number) + '\0' + std::to_string(error) + '\0');
     }
 

@@ -38,6 +38,7 @@ struct End {
     Time rings = never;  // when it looks at its timeouts next
 
     bool is_closed() const { return !socket; }
+    bool is_inline() const { return machine && machine->is_inline; }
 
     // Whether its program has closed the socket.
     bool is_orphan() const { return (dials || is_established) && socket.is_ready(0); }

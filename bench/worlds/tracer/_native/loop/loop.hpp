@@ -50,6 +50,12 @@ public:
         return machines_.add(std::move(hooks), is_on_network, wall_origin).number;
     }
 
+    int64_t add_inline_machine(Ref hooks) {
+        Machine& machine = machines_.add(std::move(hooks), true, 0);
+        machine.is_inline = machine.is_up = true;
+        return machine.number;
+    }
+
     void report_all(int64_t machine, bool all) { machines_[machine].reports_all = all; }
 
     void watch(int64_t machine, int descriptor, Ref hear) {

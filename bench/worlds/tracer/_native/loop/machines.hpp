@@ -36,6 +36,7 @@ struct Machine {
     int watched = -1;                   // if this descriptor is readable at the end of a slice, `hear` is called
     Ref hear;
 
+    bool is_inline = false;  // it has `InlineHooks`, and no traced program
     bool is_up = false, is_paused = false;
     uint64_t starts = 0;
     std::string input;
@@ -89,6 +90,7 @@ public:
     void run(Machine& machine) {
         machine.wakes.reset();
         if (!machine.is_up || machine.is_paused) return;
+        if (machine.is_inline) return run_inline(machine);
         if (machine.is_before_moment) {  // a kill may wait for that moment
             machine.is_due = true;
             return;
@@ -124,6 +126,15 @@ private:
     Timers& timers_;
     Requests& requests_;
     std::deque<Machine> all_;  // they never move
+
+    // The slice takes some time, so that a client whose requests fail at once cannot stop the clock.
+    void run_inline(Machine& machine) {
+        machine.free = timers_.now() + 5 * tracer::microsecond;
+        Time next = call_method(machine.hooks, "run").as<Time>();
+        has_news = true;
+        collect(machine, machine.free);
+        if (next != never) plan(machine, next, timers_.now());
+    }
 
     static bool is_notable(const Reply& done) {
         return done.status >= 0 || done.moment != Moment::none || done.was_forced || done.has_written ||

@@ -58,7 +58,7 @@ inline void free_loop(PyObject* object) {
 inline PyObject* new_loop_type() {
 #define METHOD(name) method<&Loop::name>(#name)
     static PyMethodDef methods[] = {
-        METHOD(ask), METHOD(close), METHOD(now), METHOD(plan), METHOD(step),
+        METHOD(ask), METHOD(close), METHOD(now), METHOD(plan), METHOD(step), METHOD(add_inline_machine),
         METHOD(add_machine), METHOD(report_all), METHOD(watch), METHOD(start), METHOD(kill), METHOD(set_paused),
         METHOD(wake), METHOD(drift), METHOD(time_of), METHOD(skip), METHOD(jump), METHOD(run),
         METHOD(open_network), METHOD(close_network), METHOD(collect), METHOD(add_wire), METHOD(set_faults),
