@@ -4,6 +4,8 @@ import json
 from base64 import b64decode, b64encode
 from typing import Any
 
+from redis import Connection
+
 from splitbrain import Command, Group, Http, Lines, Redis, Site, Tolerance, store
 
 
@@ -54,8 +56,6 @@ CLI_CLIENT = Command(
 
 class DriverClient:
     def __init__(self, site: Site) -> None:
-        from redis import Connection
-
         self.link = Connection(site.address, site.port, socket_timeout=site.timeout)
         self.link.connect()
 

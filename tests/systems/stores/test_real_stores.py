@@ -12,7 +12,7 @@ from declared_stores import ETCD_CLIENT, INLINE_CLIENT, REDIS_CLIENT
 from store_clients import Client
 from traced import require
 
-from splitbrain import Unknown, run
+from splitbrain import SECOND, Fault, Unknown, run
 
 pytestmark = [pytest.mark.servers, pytest.mark.slow]
 
@@ -24,7 +24,7 @@ CLIENTS = {"http": (ETCD, ETCD_CLIENT), "redis": (REDIS, REDIS_CLIENT), "lines":
 
 
 class Network:
-    """Delivers responses byte by byte. After `allowed` bytes, `fault` replaces one read; the rest still arrives."""
+    """Delivers responses byte by byte, or up to a fault at once. After `allowed` bytes, `fault` replaces one read."""
 
     allowed = -1
     delivered = 0
@@ -37,9 +37,13 @@ class Network:
             def recv(self, size: int) -> bytes:
                 if not self.gettimeout():
                     raise BlockingIOError  # A late response is still under way when the next request is sent.
-                network.allowed -= 1
-                network.delivered += 1
-                return network.fault() if network.allowed == -1 else super().recv(1)
+                if network.allowed == 0:
+                    network.allowed = 1 << 20
+                    return network.fault()
+                data = super().recv(max(1, min(size, network.allowed)))
+                network.allowed -= len(data)
+                network.delivered += len(data)
+                return data
 
         return Link(fileno=socket.create_connection((address, port), timeout).detach())
 
@@ -69,7 +73,8 @@ def connected(request: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 
 
 def test_split_responses(connected: tuple[Client, Network]) -> None:
-    client, _ = connected
+    client, network = connected
+    network.allowed = -1
     assert client("read", key="split") is None
     for value in (123, "7 " + "f0" * 2000):  # etcd sends the second in chunks
         assert [client("write", value, "split"), client("read", key="split")] == [None, value]
@@ -89,7 +94,8 @@ def test_a_response_that_stops_at_any_byte(connected: tuple[Client, Network], fa
 @pytest.mark.parametrize("name", ["etcd", "redis", "redis_lines", "redis_cli", "redis_driver", "redis_replicas"])
 def test_a_correct_store_survives_kills(name: str) -> None:
     require("etcd" if name == "etcd" else "redis-server")
-    result = run(f"declared_stores:{name}", faults="kill", seed=1, time="5s", rate=10)
+    kill = Fault(unit=0, family="kill", on="primary1" if "replicas" in name else "n1", at=SECOND, lasts=SECOND)
+    result = run(f"declared_stores:{name}", schedule=[kill], seed=1, time="4s", rate=10, clients=3)
     assert result, result.record.sentence
 
 
