@@ -39,6 +39,7 @@ nav:
       - how-to/transactions.md
       - how-to/failures.md
       - how-to/campaigns.md
+      - how-to/bundles.md
       - how-to/workloads.md
       - how-to/troubleshooting.md
   - Reference:
