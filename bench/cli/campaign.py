@@ -320,7 +320,7 @@ def _without_fixed(plan: CampaignPlan) -> list[Job]:
 def _origin(about: About) -> str:
     """The code that ran the tests, in words."""
     ours = next(iter(about.provenance.values()))
-    commit = "".join(f", commit {commit}" for commit in ours.commits.values())
+    commit = "".join(f", {name} commit {commit}" for name, commit in ours.commits.items())
     return f"Splitbrain {ours.splitbrain}, Python {ours.python}{commit}"
 
 

@@ -143,9 +143,8 @@ class Cluster:
 
     def wait(self, seconds: float) -> Sequence[Row]:
         """The tests that are over. Raises ConnectionError if the scheduler is gone, or has no workers for too long."""
-        if not self._rows:
-            self._require_workers()
-            self._step(seconds)
+        self._require_workers()
+        self._step(seconds)
         while self._warnings:
             self._warn(self._warnings.pop(0))
         rows, self._rows = self._rows, []

@@ -101,7 +101,7 @@ def test_no_run_is_lost_or_counted_twice_when_workers_differ_change_or_die(proje
     adapter = project / "kv.py"
     adapter.write_text(adapter.read_text().replace("[[str(KVD)", '[["launch", str(KVD)'))
     monkeypatch.setenv("PATH", install("here"))
-    with campaign(project, cluster, "--faults", "none", "--seeds", "12") as running:
+    with campaign(project, cluster, "--faults", "none", "--seeds", "24") as running:
         wait_until(lambda: "no usable workers" in output(project), running)
         cluster.add_worker("other", PATH=install("other", "# another build"))
         wait_until(lambda: "the worker other" in output(project), running)
@@ -114,7 +114,7 @@ def test_no_run_is_lost_or_counted_twice_when_workers_differ_change_or_die(proje
         killed.kill()
         cluster.add_worker("last", threads=2)
         assert running.wait() == 0, output(project)
-    assert sorted((row["number"], row["grade"]) for row in rows(project)) == [(each, "valid") for each in range(12)]
+    assert sorted((row["number"], row["grade"]) for row in rows(project)) == [(each, "valid") for each in range(24)]
     assert workers(project) == {"upgraded", "killed", "last"}
 
 
