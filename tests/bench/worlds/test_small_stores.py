@@ -2,6 +2,7 @@
 
 import json
 import py_compile
+import subprocess
 import sys
 from contextlib import closing
 
@@ -9,14 +10,18 @@ import pytest
 from lagging_store import Replicas
 from traced import Host, needs_tracer
 
-from splitbrain import Fault, Test, UsageError, run
+from splitbrain import Aim, Fault, Outline, Plan, Test, UsageError, run
 from splitbrain.bench.aiming.scheduler import Scheduler, kinds_of
 from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.aiming.walks import walking
+from splitbrain.bench.cli import main
 from splitbrain.bench.cli.stale_read_hint import stale_read_hint
+from splitbrain.bench.directories.names import SMALLEST
 from splitbrain.bench.worlds.databases.localhost_ports import localhost_ports
+from splitbrain.bench.worlds.databases.server import Server
 from splitbrain.checkers.data_types.durability import MISSING
 from splitbrain.reports.violation import Violation
+from splitbrain.support.units import SECOND
 
 pytestmark = needs_tracer
 
@@ -153,3 +158,32 @@ def test_bytecode_does_not_move_the_objects_of_a_python_server(tmp_path):
     before = addresses(tmp_path / "a")
     py_compile.compile(project / "helper.py", doraise=True)
     assert addresses(tmp_path / "b") == before
+
+
+@pytest.mark.slow
+def test_without_roles_a_write_on_the_other_side_ends_the_first_cut():
+    plan = Plan((), Outline(30 * SECOND), aim=Aim(("depose",), None, None, 0))
+    [cut] = run(Test(system="lagging_store:everyone_writes", seed=1, clients=3, plan=plan)).record.effects
+    assert cut.stopped - cut.started < 5 * SECOND
+
+
+@pytest.mark.slow
+def test_roles_are_polled_less_often_while_nothing_happens(monkeypatch):
+    looks, seen = [], Server._seen
+    monkeypatch.setattr(Server, "_seen", lambda server, call: looks.append(server.name) or seen(server, call))
+    simulated("correct", time="30s", rate=1, clients=1)
+    assert 10 < looks.count("n1") < 30  # At a steady 0.4 s there would be 75.
+
+
+@pytest.mark.slow
+def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("splitbrain.bench.cli.explain.repeated", None)
+    assert main.run(["run", "raft", "--bug", "reads-locally", "--until-failure", "--seed=1", "-j1", "--shrink-time=2s"]) == 1
+    assert list(tmp_path.glob(f"runs/default/*/{SMALLEST}"))
+
+
+@pytest.mark.slow
+def test_traffic_without_sql_does_not_load_sqlglot():
+    code = "import sys, splitbrain.reports.traffic.accesses; assert 'sqlglot' not in sys.modules"
+    assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

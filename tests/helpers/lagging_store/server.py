@@ -2,7 +2,8 @@
 
     server.py BUG HOST PORT [BACKUP:PORT ...]
 
-Bugs: `none`; `drops` (a write that times out is not sent again); `raises`; `blocks` (a write waits for all backups).
+Bugs: `none`; `drops` (a write that times out is not sent again); `raises`; `blocks` (a write waits for all backups);
+`accepts` (backups take writes too).
 """
 
 import os
@@ -43,7 +44,7 @@ def replicate(backup):
 def respond(verb, key, value):
     if verb == "read":
         return dict(writes).get(key, "null")
-    if verb == "write" and not backups:
+    if verb == "write" and not backups and bug != "accepts":
         return "backup"
     if bug == "raises":
         raise KeyError("DATA_FOLDER")
