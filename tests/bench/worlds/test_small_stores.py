@@ -16,7 +16,6 @@ from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.aiming.walks import walking
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.stale_read_hint import stale_read_hint
-from splitbrain.bench.directories.names import SMALLEST
 from splitbrain.bench.worlds.databases.localhost_ports import localhost_ports
 from splitbrain.bench.worlds.databases.server import Server
 from splitbrain.checkers.data_types.durability import MISSING
@@ -127,7 +126,7 @@ def test_a_store_with_a_lone_primary_begins_with_crash_points_and_has_walks():
 def test_a_walk_stays_within_its_group():
     test = Test(system="lagging_store:grouped", seed=1, faults="partition", clients=3)
     result = run(walking(test, 4))
-    isolated = [each.detail.split(" | ") for each in result.record.effects]
+    isolated = [each.detail.removesuffix(" (isolate)").split(" | ") for each in result.record.effects]
     assert result.grade == "valid"
     assert len(isolated) == 4
     assert all(min(sides, key=len) in ("b1", "b2", "b3") for sides in isolated)
@@ -179,8 +178,10 @@ def test_roles_are_polled_less_often_while_nothing_happens(monkeypatch):
 def test_a_search_shrinks_its_failure_without_another_rerun(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("splitbrain.bench.cli.explain.repeated", None)
-    assert main.run(["run", "raft", "--bug", "reads-locally", "--until-failure", "--seed=1", "-j1", "--shrink-time=2s"]) == 1
-    assert list(tmp_path.glob(f"runs/default/*/{SMALLEST}"))
+    grades = []
+    monkeypatch.setattr("splitbrain.bench.cli.explain.shrunk", lambda run, *_: (grades.append(run.grade), []))
+    assert main.run(["run", "raft", "--bug", "reads-locally", "--until-failure", "--seed=1", "-j1", "--shrink"]) == 1
+    assert grades == ["invalid"]
 
 
 @pytest.mark.slow
