@@ -7,7 +7,7 @@ from typing import Final
 from .record import EXACT_REPLAY, RunRecord
 from .story.story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
-from .trace.schema import ESSENTIAL
+from .trace.schema import CONTEXT, ESSENTIAL
 from .trace.table import conclusion_lines, table_lines
 from .violation import HANDOUT, Violation
 from .words import clipped, counted, either, plain
@@ -78,19 +78,21 @@ def warning_lines(warnings: Sequence[str], room: int, rows: Rows) -> list[Line]:
 def counterexample(record: RunRecord, violation: Violation, room: int, rows: Rows, width: int) -> list[Line]:
     """A violation, the table of its key events and the conclusions, in `room` rows if that is possible.
 
-    The table replaces the evidence of a wrong response whose expected values are known. Other evidence is cut from its
+    The table replaces the evidence of a wrong response on one key. Other evidence is cut from its
     start, but the wrong response and the operation that it contradicts always stay.
     """
     story = record.story or Story(sentences=())
     first, *evidence = violation_lines(violation)
-    if violation.allowed and any(step.is_failure for step in story.sentences):
-        first, evidence = Line(_expected_and_actual(violation), "bad"), []
+    if (violation.allowed or violation.key is not None) and any(step.is_failure for step in story.sentences):
+        evidence = []
+        if set(violation.allowed) - {"true", "false"}:  # The result of a conditional write says little by itself.
+            first = Line(_expected_and_actual(violation), "bad")
     findings = [line for line in finding_lines(record) if violation.sentence not in line.text][:1]
     conclusions = [*findings, *place_lines(record), *conclusion_lines(story)]
     room -= sum(map(rows, (first, *conclusions))) + bool(story.sentences)
     least = max(FEWEST_EVENTS, sum(step.rank == ESSENTIAL for step in story.sentences))
     evidence = _shortened(evidence, violation.crux, room - min(least, len(story.sentences)), rows)
-    most = max(least, room - sum(map(rows, evidence)))
+    most = max(least, min(room - sum(map(rows, evidence)), sum(step.rank < CONTEXT for step in story.sentences)))
     return [first, *evidence, *table_lines(story, record.started_at, width, most), *conclusions]
 
 

@@ -85,7 +85,11 @@ def details(
 def place_lines(record: "RunRecord") -> Iterator[Line]:
     """What repeats have shown: the place of the failure, and whether an invariant leads to a wrong answer."""
     if record.place:
-        yield Line(f"The place: {plain(record.place, 1_000)}.", "strong")
+        from .sites import place_label
+
+        label = place_label(record.effects)
+        if record.story is None or label not in dict(record.story.conclusions):
+            yield Line(f"{label}: {plain(record.place, 1_000)}", "strong")
     if record.carried_on:
         yield Line(record.carried_on, "dim")
 

@@ -175,8 +175,8 @@ def test_a_failure_tells_its_story_without_a_directory(tmp_path: Path, monkeypat
     assert not [*tmp_path.iterdir()]
     kept = splitbrain.run(result.test, "kept")
     assert (text, shown) == (kept.explain(), kept._repr_html_())
-    assert "How it came about:" in text
-    assert escape(kept.record.story.sentences[-1].text) in shown
+    assert "Key events:" in text
+    assert escape(kept.record.story.sentences[-1].row.text) in shown
     assert "<svg" in shown.partition("<summary>Evidence")[0]
     evidence = result.verdicts[0].explain()
     assert evidence.splitlines()[0] in text

@@ -10,13 +10,19 @@ from msgspec.structs import replace
 from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.failure import failure_of
 from splitbrain.reports.judged_run import JudgedRun
-from splitbrain.reports.trace.conclusions import with_executed_twice, with_minimal_faults, with_required_faults
+from splitbrain.reports.trace.conclusions import (
+    with_executed_twice,
+    with_field,
+    with_minimal_faults,
+    with_required_faults,
+)
 from splitbrain.reports.trace.focus import Focus, focus_of
+from splitbrain.reports.trace.from_history import trace_of_history
 from splitbrain.reports.trace.from_steps import trace_of_steps
 from splitbrain.reports.trace.index import Index
 from splitbrain.reports.trace.key_events import with_key_events
 from splitbrain.reports.trace.ownership import ownership
-from splitbrain.reports.trace.schema import FinalState, Trace
+from splitbrain.reports.trace.schema import Field, FinalState, Trace
 from splitbrain.reports.trace.steps import Observed, Step
 from splitbrain.reports.trace.values import segment
 from splitbrain.support.garbage_collection import rare_collections
@@ -71,7 +77,7 @@ class Inquiry:
         self.equal: bool | None = None
         """Whether the rerun was equal to the run; None until one has ended."""
 
-    def trace(self, *, tried: bool = True, minimal: bool = False) -> Trace | None:
+    def trace(self, *, tried: bool = True, minimal: bool = False) -> Trace:
         """The trace of the run. Without an equal rerun, it has only the operations and the faults.
 
         With `tried`, the run is rerun without each fault among the best key events, to find out whether it is required.
@@ -79,7 +85,8 @@ class Inquiry:
         """
         recording, record = self._observe(), self._run.record
         if recording is None:
-            return None
+            reason = DIFFERED if self.equal is False else NO_TIME
+            return with_field(trace_of_history(self._run), Field("Not recorded", reason))
         self.steps = recording.steps
         with rare_collections():
             trace = self._selected(recording)

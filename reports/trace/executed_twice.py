@@ -11,6 +11,7 @@ from msgspec import UNSET
 
 from splitbrain.histories.operation import Operation, Value
 
+from ..implied_values import WRITERS
 from ..story.event_sentences import ASKS, written
 from ..story.values import occurrences
 from ..words import name
@@ -32,7 +33,7 @@ def executed_twice(index: Index, operations: Sequence[Operation], last: Event) -
         if len(contents) == len(requests):
             continue
         effects = {server: list(_effects(index, server, operation, writes, last)) for server in index.servers}
-        pairs = [pair for server in index.servers for pair in _on_one_server(index, effects[server])]
+        pairs = [pair for server in index.servers for pair in _on_one_server(index, effects[server], operation)]
         pairs += _appended_again([effect for found in effects.values() for effect in found], operation, writes)
         if pairs:
             yield operation.index, *min(pairs, key=lambda pair: pair[1].id)
@@ -55,13 +56,16 @@ def _effects(
                 yield event, change
 
 
-def _on_one_server(index: Index, effects: Sequence[tuple[Event, Change]]) -> Iterator[tuple[Event, Event]]:
+def _on_one_server(
+    index: Index, effects: Sequence[tuple[Event, Change]], operation: Operation
+) -> Iterator[tuple[Event, Event]]:
     """A server may redo what it has lost, so the first effect must not have been undone in between."""
     earlier: dict[tuple[str, ...], tuple[Event, Change]] = {}
     for event, change in effects:
         if change.path in earlier:
             first, its_change = earlier[change.path]
-            is_reverted = change.action == "set" and change.before == its_change.before
+            is_relative = change.action == "set" and operation.f not in WRITERS
+            is_reverted = is_relative and change.before == its_change.before
             between = index.at(event.node, first.id + 1, event.id - 1)
             if not is_reverted and not any(_loses(each, change.path) for each in between):
                 yield first, event

@@ -72,6 +72,8 @@ def focus_of(run: JudgedRun) -> Focus:
 def _writers(run: JudgedRun, reads: list[Operation | None]) -> Iterator[Operation]:
     """For each read, the last operation that wrote its result, or a part of it."""
     for read in (each for each in reads if each is not None and each.output is not None):
+        if isinstance(read.output, tuple) and read.key is None:  # A set has the elements of many writes.
+            continue
         result = words_in(encode(read.output))
         for other in reversed(run.history.operations):
             is_candidate = other.key == read.key and other.invoked <= (read.completed or 0)

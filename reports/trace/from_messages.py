@@ -1,5 +1,7 @@
 """Builds the trace of a Maelstrom program, of which only the messages and the log lines are recorded."""
 
+import json
+import re
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
@@ -16,8 +18,6 @@ from .values import encode
 
 MOST_MESSAGES: Final = 5_000
 """The number of messages up to the failure that the trace has."""
-
-_NUMBERS: Final = ("msg_id", "in_reply_to")
 
 Order = tuple[int, int, int]
 """The time, the line of the nearest message, and the order among the events of that line."""
@@ -87,10 +87,8 @@ def _with_messages(
             continue
         recorded = messages[event.position]
         fields, src, dst = recorded["fields"], recorded["src"], recorded["dst"]
-        in_order = sorted(fields, key=lambda field: field in _NUMBERS)
-        message = Message(recorded["type"], {field: encode(fields[field]) for field in in_order})
-        number = str(fields.get("key"))
-        text = f"(key {name(keys[number])})" if number in keys and name(keys[number]) != number else ""
+        message = Message(recorded["type"], {field: encode(value) for field, value in fields.items()})
+        text = _key_legend(fields, keys)
         if event.kind == "send":
             request = requests.get((dst, src, repr(fields["in_reply_to"]))) if "in_reply_to" in fields else None
             send = Send(dst, message, receipts.get(event.position, ()))
@@ -99,3 +97,14 @@ def _with_messages(
         if event.kind == "deliver" and "msg_id" in fields:
             requests[src, dst, repr(fields["msg_id"])] = event.id
         yield replace(event, text=text, message=message, sent=recorded["sent"], cause=sends.get(event.position))
+
+
+def _key_legend(fields: Mapping[str, Any], keys: Mapping[str, Value]) -> str:
+    """The history's names for the numbered keys in a message.
+
+    >>> _key_legend({"entries": [{"key": 0, "value": 7}]}, {"0": "x"})
+    '(key 0 is x)'
+    """
+    numbers = dict.fromkeys(re.findall(r'"key": (\d+)', json.dumps(fields)))
+    names = [f"key {number} is {name(keys[number])}" for number in numbers if name(keys.get(number, number)) != number]
+    return f"({', '.join(names)})" if names else ""

@@ -19,7 +19,7 @@ from ..judged_run import JudgedRun
 from ..words import encodable, show
 from . import steps
 from .history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
-from .schema import FORMAT, Change, Event, FileCall, Message, Node, Send, Trace, Window
+from .schema import COMPLETES, FORMAT, UNCAUGHT, Change, Event, FileCall, Message, Node, Send, Trace, Window
 from .sources import Sources
 from .steps import ABSENT, HANDLED, FileWrite, Observed, Step
 from .values import encode, payload_text, segment
@@ -45,7 +45,14 @@ class _Builder:
         self._sources = Sources()
         self._messages: dict[int, Message] = {}
         self._receipts: defaultdict[tuple[int, str, int], list[int]] = defaultdict(list)
+        self._completions: dict[int, Step] = {}
+        """The completion of each operation, by the position of the client's handler that made it."""
+        handlers: dict[str, int] = {}
         for step in self._steps:
+            if step.kind in HANDLED:
+                handlers[step.node] = step.position
+            elif step.kind == "complete" and self._steps[handlers[step.node]].time == step.time:
+                self._completions[handlers[step.node]] = step
             if step.src and step.caused_by is not None:
                 self._receipts[step.caused_by, step.node, id(step.subject)].append(step.position)
         self._inserted = sorted(self._other_events(), key=lambda pair: (pair[0], pair[1].time))
@@ -128,7 +135,7 @@ class _Builder:
 
     def _event(self, step: Step, role: str, previous_role: str | None) -> Event:
         code = self._sources.calls(step.calls)
-        operation = _operation_of(step)
+        operation, completion = _operation_of(step), self._completions.get(step.position)
         return Event(
             id=self._id(step.position),
             time=step.time,
@@ -148,7 +155,7 @@ class _Builder:
             synced=step.synced,
             code=code,
             errors=step.errors,
-            details=_details(step),
+            details=_details(step) | ({COMPLETES: self._text(completion)} if completion else {}),
             position=step.position,
         )
 
@@ -221,7 +228,7 @@ def _message(subject: msgspec.Struct) -> Message:
 
 def _details(step: Step) -> dict[str, str]:
     details = {
-        "uncaught": step.uncaught,
+        UNCAUGHT: step.uncaught,
         "written after the sync": ", ".join(step.after_sync),
         "sync covers": _file_names(step.syncs),
         "sync not finished": _file_names([file for file in step.files if file.syncing]),

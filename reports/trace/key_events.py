@@ -1,7 +1,7 @@
 """Selects the key events of a trace without knowing the protocol. The rules choose rows; they never add a claim."""
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Final
 
 from msgspec.structs import replace
@@ -13,7 +13,7 @@ from ..record import Crash
 from ..story.event_sentences import written
 from .focus import Focus
 from .index import Index, has_content
-from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Change, Conclusions, Event, Key, Trace
+from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, UNCAUGHT, Change, Conclusions, Event, Key, Trace
 from .values import encode, has_key, words_in
 
 LAST: Final = 3
@@ -30,7 +30,7 @@ def with_key_events(index: Index, focus: Focus, shard_paths: Collection[tuple[st
 def with_ranked_faults(trace: Trace, units: Collection[int], key: Key) -> Trace:
     """The trace in which the starts and ends of these faults, up to the failure, are key events of this kind."""
     last = max((event.id for event in trace.key_events), default=0)
-    events = [event for event in trace.events if event.id <= last]
+    events = [event for event in trace.events if event.id <= last and (event.fault in units or event.kind == "heal")]
     return with_keys(trace, {event.id: key for unit in units for event in _fault_events(events, unit)})
 
 
@@ -115,16 +115,21 @@ class _Selection:
         delivered = [event for event in requests if event.kind == "deliver"]
         self._add(_last_of_each(delivered, _link), CONTEXT, "request of an operation in the counterexample")
         effective = [event for event in delivered if event.changes]
-        self._add([*effective[:1], *effective[-2:]], rank + 1, "request of an operation in the counterexample")
+        for request in (*effective[:1], *effective[-2:]):
+            is_executed = any(map(self._changes_key, request.changes)) or not self._focus.keys
+            self._add([request], rank + (1 if is_executed else 2), "request of an operation in the counterexample")
         if not has_response or not replies:
             return None
 
         # A client that asks a quorum makes its result from the last reply of each server.
-        quorum = _last_of_each([each for each in replies if self._asking(each) is self._asking(replies[-1])], _link)
+        alike = [reply for reply in replies if _type(reply) == _type(replies[-1])]
+        quorum = _last_of_each([each for each in alike if self._asking(each) is self._asking(replies[-1])], _link)
         self._add(quorum, rank + 1 if quorum[1:] else CONTEXT, "response in the counterexample")
         causes = islice(index.causes(replies[-1]), 2 * LAST)
-        path = [event for event in causes if event.node in index.servers and event.time >= operation.invoked]
+        path = filter(has_content, takewhile(lambda event: event.node in index.servers, causes))
         responder = index.by_id.get(replies[-1].cause)
+        intermediate = [reply for reply in replies[:-1] if reply.changes]
+        self._add(_last_of_each(intermediate, _behaviour), rank + 2, "changed the client's state")
         self._add(path, rank + 2, "led to a response in the counterexample")
         self._add([responder], rank + 2 * bool(quorum[1:]), "sent a response in the counterexample")
         if responder is not None and responder.kind == "send":  # No handler is known, so show the node's traffic.
@@ -170,23 +175,29 @@ class _Selection:
                 self._add(writers[-1:], rank + (server != handler.node), "changed the same field before the violation")
 
     def _select_exceptions(self) -> None:
-        raised = [event for event in self._events if event.errors and event.node in self._index.servers]
+        raised = [each for each in self._events if each.errors and each.node in self._index.servers]
+        raised = [each for each in raised if UNCAUGHT in each.details or not _is_boot(each)]
         distinct = _last_of_each(raised, lambda event: event.errors[-1])
         self._add(distinct[-LAST:], RELEVANT, "exception")
         for operation in self._focus.operations[:2]:
             meanwhile = [each for each in raised if operation.invoked <= each.time <= (operation.completed or 0)]
             self._add(meanwhile[-1:], IMPORTANT, "exception during an operation in the counterexample")
-        self._add([event for event in distinct if "uncaught" in event.details][-2:], IMPORTANT, "uncaught exception")
+        self._add([event for event in distinct if UNCAUGHT in event.details][-2:], IMPORTANT, "uncaught exception")
 
     def _select_writers(self, server: str, rank: int) -> None:
         """The server's last changes of the key or of its shard, with their causes and their dropped messages."""
-        events = [event for event in reversed(self._index.at(server, 0, self._last)) if not _is_boot(event)]
+        handler = self._handler if self._is_responder(server) else None
+        last = self._last if handler is None else handler.id
+        events = [event for event in reversed(self._index.at(server, 0, last)) if not _is_boot(event)]
         writers = (event for event in events if any(map(self._changes_key, event.changes)))
         for age, writer in enumerate(islice(writers, LAST)):
-            self._add([writer], rank + bool(age), "changed the key or its container")
+            self._add([writer], rank + bool(age) - (handler is not None), "changed the key or its container")
             self._select_context(writer, rank + age)
         for event in islice((event for event in events if any(map(self._removes_key, event.changes))), 1):
             self._add([event], rank + 1, "removed data that names the key")
+
+    def _is_responder(self, node: str) -> bool:
+        return self._handler is not None and self._handler.node == node
 
     def _changes_key(self, change: Change) -> bool:
         if change.path in self._shard_paths or has_key(change.path[1:], self._focus.keys):
@@ -214,12 +225,13 @@ class _Selection:
     def _select_context(self, event: Event, rank: int) -> None:
         """The causes of a selected change, and those of its messages that were dropped or had no effect."""
         causes = (each for each in islice(self._index.causes(event), 2) if each.node in self._index.servers)
-        self._add(causes, rank + 2, "caused a selected change")
+        self._add((each for each in causes if each.message is None or has_content(each)), rank + 2, "caused a change")
         missed = [each for each in self._index.receipts(event) if has_content(each) and _is_missed(each)]
-        to_servers = [each for each in missed if each.node in self._index.servers or each.kind == "drop"]
-        self._add(
-            _last_of_each(to_servers, _behaviour), rank, "message of a selected change, dropped or without effect"
-        )
+        missed = [each for each in missed if each.node in self._index.servers or each.kind == "drop"]
+        on_key = [each for each in missed if has_key(each.message, self._focus.keys)]
+        reason = "message of a selected change, dropped or without effect"
+        self._add(_last_of_each(on_key, _behaviour), rank, reason)
+        self._add(_last_of_each(on_key or missed, _behaviour), max(rank, RELEVANT), reason)
 
     def _select_disk_losses(self, server: str) -> None:
         """The last kill that lost writes, these writes, and the last deletions from the disk before the last kill."""
@@ -231,7 +243,9 @@ class _Selection:
             self._add([kill, *writes[-1:]], IMPORTANT, "write that a kill lost")
         if kills:
             deletions = [event for event in events if event.kind != "kill" and _deletes_from_disk(event)]
-            self._add(deletions[-2:], IMPORTANT, "deleted or replaced data on disk")
+            for event in deletions[-2:]:
+                may_have_key = event.files or any(map(self._removes_key, event.changes))
+                self._add([event], IMPORTANT if may_have_key else CONTEXT, "deleted or replaced data on disk")
 
     def _select_carriers(self, operation: Operation) -> None:
         """For each server, the first message from a peer that has the written value, and the first lost one."""
@@ -245,8 +259,8 @@ class _Selection:
         )
         carriers = [event for event in between_servers if wanted <= words_in([event.message, event.text])]
         for event in _last_of_each(carriers[::-1], lambda event: (event.node, event.kind)):
-            is_at_responder = self._handler is not None and event.node == self._handler.node
-            self._add([event], IMPORTANT if is_at_responder else CONTEXT, "first message with the written value")
+            rank = IMPORTANT if self._is_responder(event.node) else CONTEXT if event.kind == "deliver" else RELEVANT
+            self._add([event], rank, "first message with the written value")
 
     def _select_leader_changes(self, involved: Collection[str]) -> None:
         nodes = self._index.trace.nodes
@@ -257,7 +271,8 @@ class _Selection:
             deposed = [each for each in changes if each.previous_role in PRIMARY_ROLES and each.kind != "kill"]
             self._add([*elected[-LAST:], *deposed[-LAST:]], CONTEXT, "leader change")
             self._add(elected[1:][-2:], RELEVANT, "leader change")
-            self._add(elected[1:][-1:], IMPORTANT, "leader change")
+            for event in elected[1:][-1:]:
+                self._add([event], ESSENTIAL if self._is_responder(event.node) else IMPORTANT, "leader change")
             for event in elected[1:][-2:]:
                 self._add(islice(self._index.causes(event), 1), RELEVANT, "caused a leader change")
 
@@ -265,10 +280,11 @@ class _Selection:
         """The last faults that hit the involved nodes. Those that were active at a selected loss come first."""
         selected = [self._index.by_id[id] for id, key in self._keys.items() if key.rank <= IMPORTANT]
         since = min(event.id for event in selected)
-        starts = [event for event in self._events if event.kind == "fault"]
+        of_faults = [each for each in self._events if each.fault is not None or each.kind in ("fault", "heal")]
+        starts = [event for event in of_faults if event.kind == "fault"]
         hits = [each for each in starts if not {*each.targets}.isdisjoint(involved) or not each.targets]
         for start in starts:
-            events = _fault_events(self._events, start.fault)
+            events = _fault_events(of_faults, start.fault)
             end = events[-1].id if events[-1].kind in ("heal", "start", "resume") else self._last
             drops = (each for each in selected if each.kind in ("drop", "hold") and start.id < each.id < end)
             if any(each.node in start.targets for each in drops) or any(each.fault == start.fault for each in selected):

@@ -3,11 +3,11 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from textwrap import dedent
+from textwrap import dedent, wrap
 from typing import Final
 
 from ..summary import Line
-from ..words import clipped, counted
+from ..words import clipped, counted, printable
 from .index import Index
 from .rows import change_text, file_text, message_text, ordered_changes, row_of
 from .schema import Call, Change, Event, FinalState, Json, Location, Trace
@@ -50,7 +50,7 @@ class Filter:
 def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
     """The matching events. Then the source of those to read first, and the servers' state in a liveness failure."""
     matching = [event for event in trace.events if wanted.matches(event, trace.origin)]
-    events = [event for event in matching if wanted.all or event.key is not None]
+    events = [event for event in matching if wanted.all or event.key is not None or event.nearby]
     more = f"; --all adds {len(matching) - len(events):,}" if len(matching) > len(events) else ""
     yield Line(f"{len(events):,} of {counted(trace.total, 'event')}{more}:", "strong")
     if wanted.all and len(trace.events) < trace.total:
@@ -112,6 +112,9 @@ class _Printer:
         yield from self._first(lines, MOST_VARIABLES)
 
     def _details(self, event: Event) -> Iterator[Line]:
+        if event.message is not None and len(event.message.data) > 2 * self._width:  # The row has only its start.
+            parts = wrap(printable(event.message.data), self._width - len(self._labelled("data", ".").text))
+            yield from self._first([self._labelled("data", part) for part in parts])
         if event.code:
             yield self._labelled("code", self._function(event.code[0]))
         if event.previous_role is not None and event.kind not in ("role", "kill"):
@@ -125,7 +128,7 @@ class _Printer:
         yield from self._first(list(self._sends(event))) if event.kind != "send" else ()
         yield from (Line(f"{_INDENT}raised  {error}", "unsure") for error in event.errors)
         for label, value in event.details.items():
-            yield from (self._labelled(f"{label}:", line) for line in value.splitlines()[: 3 * MOST_LINES])
+            yield from (Line(f"{_INDENT}{label}: {clipped(line, 400)}", "dim") for line in value.splitlines()[:20])
 
     def _change(self, change: Change) -> str:
         room = self._width - len(self._labelled("state", f"{path_text(change.path)}:  → ").text)

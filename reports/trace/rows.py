@@ -8,13 +8,16 @@ from typing import Final, NamedTuple
 from msgspec import UNSET
 
 from ..words import clipped, counted
-from .schema import Change, Event, FileCall, Json, Message
+from .schema import COMPLETES, Change, Event, FileCall, Json, Message
 from .state import field_changes
 from .values import has_key, path_text, text
 
 NEMESIS: Final = "nemesis"
 LONGEST: Final = 300
 """The maximum length of a part of a row. The event itself has the complete data."""
+
+_IDS: Final = ("id", "in_reply_to", "msg_id", "number", "operation", "request_id")
+"""Common names of the fields that number requests. They come last, so that a short row shows the other fields."""
 
 
 class Row(NamedTuple):
@@ -45,11 +48,11 @@ class Row(NamedTuple):
         if len(self.text) <= width or not self.effect:
             return clipped(self.text, width)
         first, _, others = self.effect.partition("; ")
-        room = width - len(f"{self.label}  ⇒ {first}") - bool(others)
+        room = max(width // 4, width - len(f"{self.label}  ⇒ {first}") - bool(others))
         detail = self.detail
         if len(detail) > room:
-            whole_words = detail[: max(room, 0)].rpartition(" ")[0]
-            detail = whole_words and f"{whole_words}…"
+            whole_words = detail[:room].rpartition(" ")[0]
+            detail = f"{whole_words}…" if whole_words else clipped(detail, room)
         return clipped(self._replace(detail=detail).text, width)
 
 
@@ -61,7 +64,7 @@ def row_of(event: Event, keys: Sequence[str] = ()) -> Row:
 
 def message_text(message: Message, limit: int = 60) -> str:
     """The content of a message, without its type. `limit` applies to each field."""
-    telling_first = sorted(message.fields.items(), key=lambda field: _says_little(field[1]))
+    telling_first = sorted(message.fields.items(), key=lambda field: _field_order(*field))
     fields = [f"{name}={_field_text(value, limit)}" for name, value in telling_first]
     size = counted(message.size, "byte") if message.size and not fields else ""
     return " ".join(filter(None, (*fields, message.data or size)))
@@ -71,6 +74,8 @@ def change_text(change: Change, limit: int = 40) -> str:
     """A change, such as `term: 1 → 2` or `log += [7]`."""
     if change.action == "append":
         return f"{path_text(change.path)} += {text(change.after, limit)}"
+    if change.before and type(change.before) is type(change.after) is str and change.after.startswith(change.before):
+        return f"{path_text(change.path)} += {text(change.after.removeprefix(change.before), limit)}"
     before, after = text(change.before, 10_000), text(change.after, 10_000)
     common = sum(takewhile(bool, map(eq, before, after)))
     if common > limit // 2 and max(len(before), len(after)) > limit:  # Show long values where they differ.
@@ -134,6 +139,11 @@ def _label_and_detail(event: Event) -> tuple[str, str]:
 
 def _effects(event: Event, keys: Sequence[str]) -> Iterator[str]:
     yield from (f"raised {error}" for error in event.errors[-1:])
+    if event.kind == "invoke":  # The client only stores the request and sends it.
+        return
+    if COMPLETES in event.details:
+        yield "completes the operation"
+        return
     if event.previous_role is not None and event.kind not in ("role", "kill", "start"):
         yield _role_change(event)
     if event.kind != "file":
@@ -149,6 +159,10 @@ def _effects(event: Event, keys: Sequence[str]) -> Iterator[str]:
             yield f"sends {', '.join(dict.fromkeys(send.message.type for send in event.sends))}"
     elif event.kind == "deliver" and event.code and not (event.changes or event.files or event.errors):
         yield "no recorded change"
+
+
+def _field_order(name: str, value: Json) -> tuple[bool, bool]:
+    return name in _IDS or _says_little(value), isinstance(value, dict)
 
 
 def _field_text(value: Json, limit: int) -> str:

@@ -45,6 +45,10 @@ RELEVANT: Final = 2
 CONTEXT: Final = 3
 """The ranks of key events. An output with little room omits the highest ranks first."""
 
+COMPLETES: Final = "completes"
+UNCAUGHT: Final = "uncaught"
+"""Labels in `Event.details`: the operation that a client's handler completed, and an exception that ended a task."""
+
 
 class _Record(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     """Fields that have their default values are not stored."""

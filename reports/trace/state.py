@@ -31,19 +31,26 @@ def value_at(value: Json, path: Sequence[str]) -> Json:
 
 
 def field_changes(change: Change) -> Iterator[Change]:
-    """The change split into one change for each field, if it sets or deletes a whole mapping.
+    """The change split into one change for each field, if it adds or deletes a mapping, or replaces a record.
 
     >>> [each.path for each in field_changes(Change(("memory",), "set", after={".data": {".x": 1}, ".term": 2}))]
     [('memory', '.data', '.x'), ('memory', '.term')]
     """
-    whole = change.before if change.action == "delete" else change.after
-    is_mapping = isinstance(whole, dict) and whole and not any(key.startswith("$") for key in whole)
-    if not is_mapping or (change.action == "set" and change.before is not UNSET):
+    before, after = change.before, change.after
+    if _is_record(before) and _is_record(after) and before.keys() == after.keys() and before.get("$") == after.get("$"):
+        keys = [key for key in before if before[key] != after[key]]
+    else:
+        whole = after if before is UNSET else before if after is UNSET else None
+        keys = list(whole) if _is_record(whole) and "$" not in whole else []
+    if not keys:
         yield change
-        return
-    for key in whole:
-        before, after = value_at(change.before, (key,)), value_at(change.after, (key,))
-        yield from field_changes(Change((*change.path, key), change.action, before, after, change.at))
+    for key in keys:
+        field = Change((*change.path, key), change.action, value_at(before, [key]), value_at(after, [key]), change.at)
+        yield from field_changes(field)
+
+
+def _is_record(value: Json) -> bool:
+    return isinstance(value, dict) and "$set" not in value and "$raw" not in value
 
 
 def _applied(value: Json, path: Sequence[str], change: Change) -> Json:

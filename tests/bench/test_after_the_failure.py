@@ -65,7 +65,7 @@ def test_explain_prints_the_stored_run_before_any_repeat(monkeypatch, capsys):
     printed = []
     made_up(monkeypatch, step=lambda phase: printed.append(capsys.readouterr().out))
     command(["explain", "--shrink"])
-    assert "How it came about" in printed[0]
+    assert "; --all adds " in printed[0]
 
 
 def test_shrink_repeats_no_trial_of_an_earlier_command_but_the_smallest(monkeypatch):

@@ -62,22 +62,22 @@ def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
 @pytest.mark.slow
 def test_a_failure_ends_with_its_verdict_its_command_and_its_report(printed):
     lines = printed(1, "run", *STALE, "--seed", 4)
-    assert len(lines) <= 30
-    assert sum(line.startswith("stale read: ") for line in lines) == 1
-    assert "How it came about:" in lines
-    assert lines[-5] == "INVALID  not linearizable: stale read on key x"
-    assert printed(1, *shlex.split(lines[-3])[1:], "-q") == [f"{lines[-5]} (raft, bug reads-locally, seed 4)"]
+    assert len(lines) <= 25
+    assert sum(line.lower().startswith("stale read") for line in lines) == 1
+    assert ["ms", "node", "event"] in map(str.split, lines)
+    assert lines[-4] == "INVALID  not linearizable: stale read on key x"
+    assert printed(1, *shlex.split(lines[-3])[2:], "-q") == [f"{lines[-4]} (raft, bug reads-locally, seed 4)"]
     assert Path(lines[-1].removeprefix("Report: ")).is_file()
 
 
 @pytest.mark.slow
-def test_a_shrunk_failure_shows_only_the_smallest_run_in_30_rows(printed, terminal):
+def test_a_shrunk_failure_shows_only_the_smallest_run_in_25_rows(printed, terminal):
     lines = printed(1, "run", "exactly_once", "--bug", "no-table", "--until-failure", "--seed", 1, "--shrink")
-    assert len(lines) <= 30
+    assert len(lines) <= 25
     smallest = read_results(find_run("latest", Path("runs")) / "smallest")
     assert lines[1].startswith("INVALID  seed ")
     assert f"Shrunk to {smallest.operations} of " in lines[2]
-    assert sum("How it came about" in line for line in lines) == 1
+    assert sum(line.startswith("\x1b[1;31m> ") for line in lines) == 1
     assert "1 failed in " in lines[-1]
 
 
@@ -95,9 +95,11 @@ def test_long_evidence_and_many_warnings_are_cut(printed, terminal):
     printed(1, "run", *STALE, "--seed", 4)
     results = read_results(find_run("latest", Path("runs")))
     record = replace(results.record, warnings=("word " * 60,) * 9)
-    violation = replace(results.violation, evidence=tuple(f"row {number}" for number in range(200)))
+    violation = replace(
+        results.violation, key=None, allowed=(), evidence=tuple(f"row {number}" for number in range(200))
+    )
     lines = lines_of(replace(results, record=record, violation=violation), None, [], [Line("Report: r")])
-    assert sum(map(rows, lines)) <= 29
+    assert sum(map(rows, lines)) <= 24
     text = "\n".join(line.text for line in lines)
     assert re.search(r"… \d+ more lines in the report", text)
     wrong, contradicted = (results.violation.evidence[place] for place in reversed(violation.crux))
@@ -105,7 +107,7 @@ def test_long_evidence_and_many_warnings_are_cut(printed, terminal):
     assert re.match(r"  c\d ", contradicted)
     assert all(f"row {place}\n" in text for place in violation.crux)
     assert "9 warnings: see the report, or run with -v" in text
-    assert results.record.story.lines()[0] in text
+    assert results.record.story.sentences[-1].row.label in text
     passed = lines_of(replace(results, record=replace(record, grade="valid"), violation=None), None, [], [])
     assert sum(map(rows, passed)) <= 5
 

@@ -16,6 +16,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.cli.list import KINDS
 from splitbrain.bench.directories.directory import read_recorded
 from splitbrain.bench.shrinking import workers
+from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support import interrupts
 
 MANUAL = (Path(__file__).resolve().parents[2] / "docs/reference/results.md").read_text()
@@ -65,14 +66,14 @@ def test_a_failing_run_is_shrunk_and_explained(
     assert found["replay"] == f"splitbrain run {TWICE}"
     assert small["operations"] <= 2 < found["operations"]
     assert small["violation"]["allowed"]
-    assert "is carried out again" in small["steps"][small["done_twice"][0]["step"] - 1]["text"]
+    assert "store.data." in small["steps"][small["done_twice"][0]["step"] - 1]["text"]
     event = small["events"][small["look_at"][0] - 1]
     assert re.fullmatch(r"systems/exactly_once/\w+\.py:\d+ on_Request", event["handler"])
     assert any(change["place"].startswith("store.data.") for each in small["events"] for change in each["changed"])
     assert "shrunk to" in Path(found["report"]).read_text()
     assert ask("explain") == found | {"replay": f"splitbrain replay {found['run']}"}  # The plan's file may change.
     assert main.run(["explain", found["run"]]) == 1
-    assert event["text"] in capsys.readouterr().out
+    assert event["handler"].split()[0] in capsys.readouterr().out
     assert ask(small["replay"])["same"] is True
 
     test = read_recorded(Path(small["run"])).test
@@ -83,7 +84,7 @@ def test_a_failing_run_is_shrunk_and_explained(
 @pytest.mark.slow
 def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(f"run {TWICE} --shrink --shrink-time 1ms".split()) == 1
-    assert re.search(r"How it came about.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)
+    assert re.search(r"Key events.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)
     shrunk = ask("shrink latest")
     assert shrunk["operations"] <= 2 < shrunk["attempts"]
     assert shrunk["finished"] is True
@@ -100,6 +101,38 @@ def test_shrinking_that_a_signal_ends_says_that_it_is_unfinished(
     assert main.run(["shrink", recorded]) == 1
     printed = capsys.readouterr().out
     assert f"Not shrunk, after 0 runs\nShrinking stopped early. To finish it: splitbrain shrink {recorded}" in printed
+
+
+def test_filters_narrow_the_events(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
+    found = ask(f"run {TWICE}")
+    trace = read_trace(Path(found["run"]))
+
+    def printed(options: str) -> str:
+        assert main.run(["explain", *options.split()]) == 1
+        return capsys.readouterr().out
+
+    def rows(options: str) -> list[tuple[str, str]]:
+        return re.findall(r"(?m)^[ >] +(\d+\.\d)  (.*)", printed(options))
+
+    assert (len(rows("")), len(rows("--all"))) == (len(trace.key_events), len(trace.events))
+    assert len(rows("--all --node c1")) == sum("c1" in (each.node, each.sender, *each.targets) for each in trace.events)
+    assert {key for _, row in rows("--all --key y") for key in re.findall(r"key=(\w)", row)} == {"y"}
+    time = f"{found['explanation']['events'][found['explanation']['look_at'][0] - 1]['t'] * 1000:.1f}"
+    assert {shown for shown, _ in rows(f"--all --since {time}ms --until {time}ms")} == {time}
+    assert re.search(r"def on_Request.*\n(.*\n)*  \* +\d+ ", printed(f"--since {time}ms --until {time}ms"))
+    for options, message in (("--node s9", "no node 's9'; it has c0"), ("--since 2s --until 1s", "later than")):
+        assert main.run(["explain", *options.split()]) == 254
+        assert message in capsys.readouterr().err
+
+
+def test_a_run_without_a_readable_trace_is_explained_from_its_results(
+    ask: Ask, capsys: pytest.CaptureFixture[str]
+) -> None:
+    found = ask(f"run {TWICE}")
+    Path(found["run"], "trace.json.gz").write_text("damaged")
+    assert main.run(["explain"]) == 1
+    assert found["explanation"]["events"][-1]["text"] in capsys.readouterr().out
+    assert main.run(["explain", "--all"]) == 254
 
 
 def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:

@@ -119,7 +119,7 @@ def test_a_store_that_never_fails_over_fails_only_if_it_promised_to(tmp_path):
     assert result.record.liveness.sentence.endswith(f"while {away.targets[0]} was away")
     violation = violation_of(result)
     assert violation.sentence.startswith("the system did not serve its clients without the servers that it may lose")
-    assert f"{away.targets[0]} is paused" in [each.text for each in result.record.story.sentences]
+    assert (away.targets[0], (away.unit,)) in [(each.node, each.faults) for each in result.record.story.sentences]
     assert not run(no_failover_promised, operations=20).found_by
     assert not run("primary_backup", operations=20, planner=1).found_by
 

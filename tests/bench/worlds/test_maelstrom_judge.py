@@ -1,6 +1,5 @@
 """Other people's programs: what they may do, what they are asked, and what is found in their answers."""
 
-import re
 import sys
 from collections.abc import Sequence
 from itertools import product
@@ -10,6 +9,7 @@ from statistics import mean
 from typing import cast
 
 import pytest
+from traces import selected, trace_of
 
 from splitbrain.bench.definition.generators import DONE, Context, Generator, Request, Update, Wait
 from splitbrain.bench.definition.test import Test
@@ -84,10 +84,10 @@ def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validit
     )
     assert [verdict.validity for verdict in result.verdicts] == [validity]
     story = result.record.story
-    alone = r"to n[01], and without success to n2, n3 and n4, and "
-    alone += r"(acknowledges it|answers \w+) after merge_ok from n[01]$"
     assert (story is not None) == (validity is Validity.INVALID)
-    assert story is None or any(re.search(alone, sentence.text) for sentence in story.sentences)
+    if story is not None:
+        assert {event.node for event in selected(trace_of(result), kind="drop")} >= {"n2", "n3", "n4"}
+        assert {event.sender for event in selected(trace_of(result), type="merge_ok")} & {"n0", "n1"}
 
 
 @pytest.mark.slow

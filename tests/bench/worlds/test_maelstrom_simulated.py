@@ -15,6 +15,7 @@ from typing import Any
 import languages
 import pytest
 from traced import PROGRAMS, Host, needs_tracer, require
+from traces import trace_of
 
 import splitbrain
 from splitbrain import Fault, Request
@@ -252,8 +253,8 @@ def test_the_story_follows_a_client_that_asks_again_in_the_nanosecond_of_its_ans
     result = simulated(program, "run", workload="broadcast", clients=1, schedule=[cut], requests=requests)
     first, second, _ = result.history.operations
     assert first.completed == second.invoked
-    assert result.record.story is not None
-    assert any(each.text.startswith("c0's add 7 ends: n0 has sent") for each in result.record.story.sentences)
+    at_once = [each.kind for each in trace_of(result).events if (each.node, each.time) == ("c0", first.completed)]
+    assert at_once == ["deliver", "complete", "invoke", "send"]
 
 
 def test_a_machine_without_the_tracer_is_told_why(
@@ -289,8 +290,8 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
     assert results.size.operations <= 10
     assert len(record.effects) <= 3
     assert record.story is not None
-    assert any(re.match(r"append with . = \d+ from .* is lost", each.text) for each in record.story.sentences)
-    assert record.story.note.startswith("One fault is needed: partition")
+    assert ("drop", "append") in [(each.kind, each.message) for each in record.story.events]
+    assert [each.family for each in record.effects if each.unit in record.story.needs] == ["partition"]
     (test,) = (value for name, value in runpy.run_path("test_raft.py").items() if name.startswith("test_"))
     with pytest.raises(AssertionError, match="not linearizable"):
         test()

@@ -4,8 +4,10 @@ from pathlib import Path
 
 import pytest
 from stored_plans import stored
+from traces import selected, trace_of, traced_run
 
 from splitbrain import run
+from splitbrain.reports.trace.schema import RELEVANT
 
 VARIANTS = ("reads_locally", "writes_again", "answers_early")
 
@@ -18,14 +20,12 @@ def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None
 
 
 @pytest.mark.parametrize(
-    ("variant", "said"),
+    ("variant", "wanted"),
     [
-        ("reads_locally", "has sent it to s2 and acknowledges it after it has reached s2"),
-        pytest.param("answers_early", "s2 had written k15 = 49 to `log` (register_service.py:", marks=pytest.mark.slow),
-        pytest.param("writes_again", "once more: c4 has sent it again", marks=pytest.mark.slow),
+        ("reads_locally", {"node": "s2", "type": "Data", "changed": "disk.log"}),
+        pytest.param("answers_early", {"node": "s2", "kind": "kill", "changed": "disk.log"}, marks=pytest.mark.slow),
+        pytest.param("writes_again", {"sender": "c4", "type": "Data"}, marks=pytest.mark.slow),
     ],
 )
-def test_the_report_says_what_the_service_has_done(variant: str, said: str, tmp_path: Path) -> None:
-    story = run(stored(f"service {variant}"), tmp_path / "run").record.story
-    assert story is not None
-    assert any(said in sentence.text for sentence in story.sentences)
+def test_the_key_events_show_what_the_service_has_done(variant: str, wanted: dict[str, str], tmp_path: Path) -> None:
+    assert selected(trace_of(traced_run(stored(f"service {variant}"), tmp_path)), RELEVANT, **wanted)

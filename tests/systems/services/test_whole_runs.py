@@ -73,8 +73,8 @@ def test_a_story_counts_time_from_readiness_and_has_no_variables_of_asyncio(tmp_
     record = run(test, tmp_path, recording=Recording((kill,), "", minimal=True), trials=False).record
     assert record.story is not None
     assert record.started_at >= 10**9
-    assert "(0.100–0.200 s)" in record.story.note
-    assert not [each.text for each in record.story.events if "seplen" in each.text or "sets outcome" in each.text]
+    assert ("Required faults", "kill at 100.0 ms") in record.story.conclusions
+    assert {"seplen", "outcome"}.isdisjoint(change.place for each in record.story.events for change in each.changed)
 
 
 @pytest.mark.slow

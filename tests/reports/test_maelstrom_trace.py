@@ -1,20 +1,23 @@
-"""How a violation came about is told from the messages alone, where nobody can look into the nodes."""
+"""The key events of a Maelstrom program are selected from its messages alone."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from itertools import count
 from typing import Any
 
 from samples.handmade import MS, judge
+from traces import selected
 
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
-from splitbrain.reports.story.account import Account
-from splitbrain.reports.story.message_steps import overheard
-from splitbrain.reports.story.missed_messages import Fates
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.record import Liveness, RunRecord
 from splitbrain.reports.story.suspects import one_key_of
-from splitbrain.reports.story.trace import Trace
-from splitbrain.reports.times import TimeFormat
+from splitbrain.reports.trace.focus import focus_of
+from splitbrain.reports.trace.from_messages import trace_of_messages
+from splitbrain.reports.trace.index import Index
+from splitbrain.reports.trace.key_events import with_key_events
+from splitbrain.reports.trace.schema import IMPORTANT, RELEVANT, Trace
 
 Message = dict[str, Any]
 
@@ -48,15 +51,27 @@ class Wire:
             Completion(operation=operation, process=operation, outcome="ok", output=output, time=next(self._now) * MS)
         )
 
-    def story(self, culprit: Sequence[int], servers: Sequence[str], keys: Mapping[str, Value]) -> list[str]:
-        """What is told of these operations, of which the last is wrong."""
-        steps = overheard(self.messages, self.events, keys).steps
-        [evidence] = judge(History.from_events(self.events), "stale read", culprit).evidence
-        trace = Trace(steps, servers)
-        return [each.text for each in Account(trace, Fates(trace, (), (), TimeFormat())).of(evidence)]
+    def trace(self, keys: Mapping[str, Value]) -> Trace:
+        """The trace of a stale read by the second operation."""
+        history = History.from_events(self.events)
+        record = RunRecord(
+            grade="invalid",
+            sentence="",
+            facts=(),
+            command="",
+            again="",
+            healed_at=None,
+            ended_at=next(self._now) * MS,
+            effects=(),
+            findings=(),
+            liveness=Liveness(promised=False, met=False, sentence=""),
+            event_log="",
+        )
+        run = JudgedRun(record, history, [judge(history, "stale read", [0, 1])])
+        return with_key_events(Index(trace_of_messages(self.messages, run, keys)), focus_of(run))
 
 
-def test_who_had_refused_what_was_acknowledged_is_named() -> None:
+def test_the_copies_of_a_write_and_their_replies_are_selected() -> None:
     wire = Wire()
     wire.asked(0, "write", 7)
     wire.said("c0", "n1", type="write", key=0, value=7, msg_id=1)
@@ -71,15 +86,15 @@ def test_who_had_refused_what_was_acknowledged_is_named() -> None:
     wire.said("c1", "n2", type="read", key=0, msg_id=2)
     wire.said("n2", "c1", type="read_ok", value=None, in_reply_to=2)
     wire.done(1)
-    assert wire.story([0, 1], ["n0", "n1", "n2", "n3"], {"0": "x"}) == [
-        "c0 writes x = 7 through n1, and n0 sends copy to n1 and n2, and without success to n3, "
-        "and acknowledges it after copy_ok (done true) from n1 and copy_ok (done false) from n2",
-        "c1 reads x at n2, which answers null, although it has received x = 7 and answered that with "
-        "copy_ok (done false)",
-    ]
+    trace = wire.trace({"0": "x"})
+    replies = {event.sender: event.message.fields["done"] for event in selected(trace, IMPORTANT, type="copy_ok")}
+    assert replies == {"n1": True, "n2": False}
+    assert selected(trace, IMPORTANT, type="copy", node="n2")
+    assert selected(trace, RELEVANT, kind="drop", node="n3")
+    assert len(trace.events) == trace.total == 2 * len(wire.messages) + len(wire.events)
 
 
-def test_whoever_passes_an_answer_on_is_not_taken_for_who_gave_it() -> None:
+def test_the_reply_of_a_service_is_selected_and_linked_to_its_request() -> None:
     wire = Wire()
 
     def through(operation: int, asked: Message, given: Message) -> None:
@@ -92,10 +107,10 @@ def test_whoever_passes_an_answer_on_is_not_taken_for_who_gave_it() -> None:
 
     through(0, {"type": "write", "key": "x", "value": 7}, {"type": "write_ok"})
     through(1, {"type": "read", "key": "x"}, {"type": "read_ok", "value": 3})
-    assert wire.story([0, 1], ["n0", "seq-kv"], {}) == [
-        "c0 writes x = 7 through n0, and seq-kv acknowledges it",
-        "c1 reads x through n0, and seq-kv answers 3, although it has received x = 7 and answered that with write_ok",
-    ]
+    trace = wire.trace({})
+    (reply,) = selected(trace, IMPORTANT, type="read_ok", sender="seq-kv")
+    causes = [(event.kind, event.node) for event in Index(trace).causes(reply)]
+    assert causes == [("send", "seq-kv"), ("deliver", "seq-kv"), ("send", "n0")]
 
 
 def test_of_transactions_the_key_is_told_of_whose_read_misses_something() -> None:

@@ -1,0 +1,39 @@
+"""An operation is said to have taken effect twice only in systems that do not deduplicate requests."""
+
+import pytest
+from seed_search import seeds
+
+from splitbrain import Test, run
+from splitbrain.bench.driving.preparation import prepare
+from splitbrain.bench.inquiry.rerun import observed
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.trace.executed_twice import executed_twice
+from splitbrain.reports.trace.from_steps import trace_of_steps
+from splitbrain.reports.trace.index import Index
+
+pytestmark = pytest.mark.slow
+
+
+def repeated(test):
+    prepared, result = prepare(test, None), run(test)
+    world, _ = observed(prepared, None, lambda: None)
+    trace = trace_of_steps(world.observed, JudgedRun(result.record, result.history, ()), prepared.deployment.groups)
+    return [operation for operation, *_ in executed_twice(Index(trace), result.history.operations, trace.events[-1])]
+
+
+@pytest.mark.parametrize(
+    ("name", "workload", "bug"),
+    [
+        ("exactly_once", "kv", "no-table"),
+        ("primary_backup", "kv", "no-dedup"),
+        pytest.param("transactions_raft", "transactions", "repeats-transactions", marks=pytest.mark.long),
+    ],
+)
+def test_only_the_system_without_deduplication_repeats(name, workload, bug):
+    test = next(filter(repeated, seeds(name, workload=workload, bug=bug)))
+    assert repeated(Test(system=name, workload=workload, seed=test.seed)) == []
+
+
+@pytest.mark.parametrize(("seed", "operations"), [pytest.param(0, 40, marks=pytest.mark.long), (1, 8)])
+def test_locks_and_the_writes_of_others_are_no_repeats_of_a_swap(seed, operations):
+    assert repeated(Test(system="transactions", seed=seed, operations=operations)) == []

@@ -1,0 +1,199 @@
+"""The key events of a failure include the events that explain it, and reruns add labelled conclusions."""
+
+import pytest
+from oracles.trace_reader import assert_recorded
+from seed_search import passing
+from stored_plans import stored
+from traces import selected, trace_of, traced_run
+
+from splitbrain import Fault, Request, Test, Trigger, run
+from splitbrain.bench.allowance import Allowance
+from splitbrain.bench.exploring.exploration import Strategy, explore
+from splitbrain.bench.exploring.problem import Problem
+from splitbrain.bench.exploring.traces import as_test
+from splitbrain.bench.inquiry.inquiry import Inquiry
+from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.run import Recording
+from splitbrain.bench.shrinking.smallest import keep_smallest
+from splitbrain.reports.trace.schema import IMPORTANT, RELEVANT
+from splitbrain.reports.trace.state import state_after
+from splitbrain.reports.trace.storage import read_trace
+from splitbrain.systems.exactly_once.bugs import VolatileTable
+from splitbrain.systems.sharded.configuration import shard_of
+
+
+def labels(trace):
+    return [field.label for field in trace.conclusions.fields]
+
+
+@pytest.mark.slow
+def test_a_dropped_copy_and_its_partition(tmp_path):
+    trace = trace_of(traced_run(stored("lost copy"), tmp_path, trials=True))
+    (write,) = selected(trace, IMPORTANT, node="s1", changed="values.z")
+    (dropped,) = selected(trace, IMPORTANT, kind="drop", sender="s1", node="s3")
+    assert (dropped.cause, dropped.message.fields) == (write.id, {"key": "z", "value": 13})
+    assert selected(trace, id=trace.conclusions.look_at[0], node="s3", type="Get")
+    assert trace.conclusions.required_faults == (2,)
+    assert selected(trace, IMPORTANT, kind="fault", fault=2)
+    at = write.sends[0].at
+    assert "send(" in trace.functions[at.function].source[at.line - trace.functions[at.function].first_line]
+
+
+@pytest.mark.slow
+def test_a_request_that_is_executed_again_after_a_restart(tmp_path):
+    trace = trace_of(traced_run(stored("forgotten replies"), tmp_path))
+    ((_, again),) = trace.conclusions.executed_twice
+    (event,) = selected(trace, IMPORTANT, id=again, sender="c1")
+    assert ("13 21 27 ", "13 21 27 27 ") in [(change.before, change.after) for change in event.changes]
+    assert selected(trace, IMPORTANT, kind="start", changed="store.replies.c1")
+
+
+@pytest.mark.slow
+def test_a_new_leader_is_the_point_of_no_return(tmp_path):
+    result = traced_run(stored("replaced leader"), tmp_path, trials=True)
+    trace, story = trace_of(result), result.record.story
+    (elected,) = selected(trace, IMPORTANT, node="s3", previous_role="candidate", role="leader")
+    assert trace.conclusions.point_of_no_return == elected.id == story.sentences[story.turning - 1].position
+
+
+@pytest.mark.slow
+def test_a_broken_invariant_follows_its_handler(tmp_path):
+    trace = trace_of(traced_run(Test(system="causal_broadcast", bug="standing-clock", seed=0, faults="none"), tmp_path))
+    assert selected(trace, id=trace.failure, kind="violation", node="s4")
+    (handler,) = selected(trace, id=trace.failure - 1, sender="c3", type="Ask")
+    assert trace.conclusions.look_at[0] == handler.id
+    assert selected(trace, id=handler.cause, kind="invoke")
+    assert trace.conclusions.needs_no_fault
+
+
+def test_a_triggered_fault_stands_between_its_trigger_and_its_effect(tmp_path):
+    cut = Fault(
+        family="partition", shape="isolate", on="s1", at=Trigger(moment="before_send", type="Forward"), lasts="1s"
+    )
+    requests = [Request("write", "x", 1, at="120ms")]
+    test = Test("primary_backup", bug="no-backup-ack", seed=1, servers=2, clients=1, requests=requests, schedule=[cut])
+    result = traced_run(test, tmp_path)
+    events = trace_of(result).events
+    (start,) = (event for event in events if event.kind == "fault")
+    assert [event.kind for event in events if event.time == start.time][:4] == ["deliver", "violation", "fault", "drop"]
+    assert result.record.servers == 3  # The view service counts too.
+
+
+@pytest.mark.slow
+def test_a_write_after_the_sync_is_labelled(tmp_path, monkeypatch):
+    execute = VolatileTable.execute
+
+    def and_a_late_write(self, ctx, command):
+        execute(self, ctx, command)
+        ctx.storage.put("last", command[1])
+
+    monkeypatch.setattr(VolatileTable, "execute", and_a_late_write)
+    writes = selected(trace_of(traced_run(stored("forgotten replies"), tmp_path)), kind="deliver", changed="disk.last")
+    assert {(event.synced, event.details["written after the sync"]) for event in writes} == {(True, "last")}
+
+
+@pytest.mark.slow
+def test_a_fault_after_the_failure_is_not_required(tmp_path):
+    """A shrunk run may keep such a fault, because another one ends with it."""
+    result = run(stored("late fault"))
+    last = Fault(family="pause", on="one", at=(result.record.healed_at or 0) - 1, lasts="1ms")
+    smallest = traced_run(result.test, tmp_path, recording=Recording(result.plan.with_fault(last), "", minimal=True))
+    story = smallest.record.story
+    late = {each.unit for each in smallest.record.effects if (each.started or 0) > story.sentences[-1].time}
+    assert late
+    assert story.needs
+    assert late.isdisjoint(story.needs)
+
+
+@pytest.mark.slow
+def test_a_fault_that_needs_unlucky_delays_has_its_own_label(tmp_path):
+    trace = trace_of(traced_run(stored("unlucky delays"), tmp_path, trials=True))
+    assert "Required with these message delays" in labels(trace)
+
+
+def test_a_passing_run_is_not_rerun(tmp_path, monkeypatch):
+    monkeypatch.setattr(Inquiry, "trace", None)
+    result = run(passing("exactly_once").test, tmp_path)
+    assert (result.grade, result.record.story, result.unwritten) == ("valid", None, ())
+    assert read_trace(result.directory) is None
+
+
+def test_without_time_the_trace_has_the_operations_and_says_what_it_lacks(tmp_path, monkeypatch):
+    monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.SECONDS", -1)
+    trace = trace_of(run(stored("lost copy"), tmp_path))
+    assert "Not recorded" in labels(trace)
+    assert selected(trace, id=trace.failure, kind="complete")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "wanted"),
+    [
+        ("earlier pong", {"type": "Ping", "node": "s3"}),
+        ("exactly_once/two-writes", {"kind": "kill", "changed": "disk.reply/c4"}),
+        ("lock of another", {"type": "Write", "node": "resource"}),
+        ("lock of another", {"type": "Mismatch", "changed": "token"}),
+        ("locked account", {"type": "Vote", "sender": "r1"}),
+        ("unsent broadcast", {"kind": "drop", "sender": "s4", "node": "s2"}),
+        ("cristian/any-answer", {"type": "Time", "changed": "sample", "sent": 752872183}),
+        ("old token", {"type": "Read", "sender": "c0"}),
+        ("count from zero", {"kind": "start", "node": "s3", "changed": "count"}),
+        ("stale read", {"kind": "deliver", "node": "s1", "changed": "store.data.y"}),
+    ],
+)
+def test_the_telling_event_of_each_kind_of_mistake(name, wanted, tmp_path):
+    assert selected(trace_of(traced_run(stored(name), tmp_path)), RELEVANT, **wanted)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "wanted", "is_executed_twice"),
+    [
+        ("sent twice", {"kind": "complete"}, True),
+        ("own offsets", {"kind": "deliver", "node": "s2"}, False),
+        ("forgotten commit", {"type": "Commit", "sender": "c0"}, True),
+        ("write skew", {"type": "Commit", "sender": "c0"}, False),
+        ("small table", {"type": "Request", "sender": "c0", "changed": "store.data.x"}, True),
+        ("forgotten replies", {"kind": "start", "changed": "store.replies.c0"}, True),
+        ("exactly_once/two-writes", {"kind": "kill", "changed": "disk.reply/c0"}, True),
+        ("lost broadcast", {"type": "Ask", "node": "s1"}, False),
+        ("skipped configuration", {"changed": "store.configuration"}, False),
+    ],
+)
+def test_the_key_events_of_a_minimized_run(name, wanted, is_executed_twice, tmp_path):
+    result = run(stored(name), tmp_path / "run", trials=False)
+    smallest, _ = keep_smallest(result, tmp_path / "run", Investigation(Allowance(100)))
+    assert_recorded(smallest)
+    trace = trace_of(smallest)
+    assert selected(trace, IMPORTANT, **wanted)
+    assert bool(trace.conclusions.executed_twice) == is_executed_twice
+    assert len(trace.events) == trace.total
+    servers = {node.name for node in trace.nodes if node.kind == "server"}
+    assert len(servers) == smallest.record.servers
+    assert {each.input for each in smallest.history.operations if each.f == "read" and each.input} <= servers
+
+
+@pytest.mark.slow
+def test_a_quorum_read_has_each_reply_and_the_partial_write(tmp_path):
+    problem = Problem(Test(system="quorum_register:system", seed=0, clients=2, keys=1), kinds=["read", "write"])
+    result = traced_run(as_test(explore(problem, Strategy(breadth=False, walks=500)).failed), tmp_path)
+    assert_recorded(result)
+    trace = trace_of(result)
+    assert len(selected(trace, IMPORTANT, type="Got")) >= 4
+    writes = {each.index for each in result.history.operations if each.f == "write"}
+    assert any(event.operation in writes for event in selected(trace, IMPORTANT))
+
+
+@pytest.mark.slow
+def test_a_stuck_shard_has_its_ignored_transfer_its_state_and_its_owner(tmp_path):
+    requests = [Request("get", "x", at="1s")]
+    tests = (
+        Test("sharded", bug="deletes-early", seed=seed, servers=1, clients=1, faults="none", requests=requests)
+        for seed in range(100, 130)
+    )
+    trace = trace_of(traced_run(next(test for test in tests if run(test).found_by == ("liveness",)), tmp_path))
+    assert [event for event in selected(trace, RELEVANT, type="Transfer", node="g2s1") if not event.changes]
+    assert shard_of("x") in state_after(trace, trace.failure)["g2s1"]["memory"][".store"][".awaited"]["$set"]
+    (owned,) = trace.ownership
+    changes = selected(trace, node="g1s1", changed=f"store.shards[{shard_of('x')}]")
+    assert (owned.group, owned.start, owned.end) == ("g1", changes[0].time, changes[1].time)

@@ -1,0 +1,97 @@
+"""Every row of a trace is a recorded event, and the state that its diffs rebuild is the simulator's."""
+
+import pytest
+from campaign import finding
+from failing_runs import EVERY_SYSTEM, LONG, failing_run
+from oracles.trace_reader import assert_recorded, rebuilt_states, stored_trace, unordered
+from seed_search import seeds_and_workloads
+from stored_plans import stored
+from traces import trace_of, traced_run
+
+from splitbrain import run
+from splitbrain.bench.definition.catalogue import SYSTEMS, system
+from splitbrain.bench.inquiry import inquiry
+from splitbrain.bench.run import Recording
+from splitbrain.bench.worlds.simulated.file_history import FileHistory
+from splitbrain.bench.worlds.simulated.observer import ObservedSimulator
+from splitbrain.reports.trace.state import states
+from splitbrain.reports.trace.values import encode
+
+PLANTED = [
+    pytest.param(name, bug, marks=LONG) for name in ("primary_backup", "paxos", "sharded") for bug in system(name).bugs
+]
+
+
+@pytest.fixture
+def actual(monkeypatch):
+    """The whole state of the node after each observed handler, by the position of its event."""
+    found, observe = {}, ObservedSimulator._observe
+
+    def copying(simulator, host, position, role):
+        observe(simulator, host, position, role)
+        if simulator._is_watching() and not simulator._letting_go:
+            files = FileHistory()
+            disk = host.disk.visible
+            if simulator._programs:
+                files.read(disk)
+                disk = files.state
+            found[position] = {"memory": encode(simulator._frozen_memory(host)), "disk": encode(disk)}
+
+    monkeypatch.setattr(ObservedSimulator, "_observe", copying)
+    return found
+
+
+def assert_rebuilt(result, actual):
+    trace, compared = trace_of(result), set()
+    pairs = (pair for window in trace.windows for pair in states(trace, window))
+    own = {event.position: state.get(event.node) for event, state in pairs}
+    for position, state in rebuilt_states(stored_trace(result.directory)):
+        assert own[position] == state
+        if position in actual:
+            assert state == actual[position] or unordered(state) == unordered(actual[position]), position
+            compared.add(position)
+    assert compared == actual.keys() != set()
+
+
+@pytest.mark.parametrize(("name", "bug"), PLANTED)
+def test_each_planted_bug_of_the_three_stores(name, bug, actual, tmp_path):
+    result = traced_run(finding(name, bug).test, tmp_path)
+    assert_recorded(result)
+    assert_rebuilt(result, actual)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "count from zero",
+        *(pytest.param(name, marks=pytest.mark.slow) for name in ("old token", "service answers_early")),
+    ],
+)
+def test_each_window_starts_from_a_snapshot(name, actual, tmp_path, monkeypatch):
+    monkeypatch.setattr(inquiry, "WATCHED", 60)
+    monkeypatch.setattr(inquiry, "WATCHED_OF_SERVICES", 200)
+    result = traced_run(stored(name), tmp_path)
+    trace = trace_of(result)
+    assert len(trace.windows) > 1
+    assert len(trace.events) < trace.total
+    assert trace.windows[-1].first <= trace.failure <= trace.windows[-1].last
+    assert_recorded(result)
+    assert_rebuilt(result, actual)
+
+
+@pytest.mark.parametrize("name", EVERY_SYSTEM)
+def test_a_failure_of_each_system(name, tmp_path):
+    assert_recorded(failing_run(name, tmp_path))
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_many_failures_of_bundled_systems(tmp_path):
+    tests = (test for name in SYSTEMS for bug in system(name).bugs for test in seeds_and_workloads(name, bug, 2))
+    failures = [(result.test, result.plan) for result in map(run, tests) if result.found_by]
+    for number, (test, plan) in enumerate(failures):
+        # A run that counts as minimized shows more of its faults.
+        recording = Recording(plan, "", minimal=number % 4 > 0)
+        assert_recorded(traced_run(test, tmp_path / str(number), recording=recording))
+    assert len(failures) >= 200

@@ -1,0 +1,84 @@
+"""Values, changes and events as rows, and rows as a table."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from msgspec import UNSET, Struct, json
+
+from splitbrain.bench.worlds.simulated.changes import changed, frozen
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.story.story import Sentence, Story
+from splitbrain.reports.trace.fault_fields import faults_field
+from splitbrain.reports.trace.rows import Row, change_text, row_of
+from splitbrain.reports.trace.schema import Change, Event, Message
+from splitbrain.reports.trace.table import table_lines
+from splitbrain.reports.trace.values import encode, segment, text
+
+SAME = list(range(100))
+
+
+@pytest.mark.parametrize(
+    ("action", "before", "after", "shown"),
+    [
+        ("set", 0, 2, "x: 0 → 2"),
+        ("set", UNSET, None, "x: unset → null"),
+        ("delete", "unset", UNSET, 'x: "unset" → unset'),
+        ("append", UNSET, [4, 5], "x += [4, 5]"),
+        ("set", "1 ", "1 2 ", 'x += "2 "'),
+        ("set", [*SAME, 7], [*SAME, 8], "x: …, 98, 99, 7] → …, 98, 99, 8]"),
+    ],
+)
+def test_a_change(action, before, after, shown):
+    assert change_text(Change(("memory", ".x"), action, before, after)) == shown
+
+
+def test_a_row_has_the_change_of_the_key_first():
+    changes = (Change(("memory", ".count"), "set", 1, 2), Change(("memory", ".data"), "set", after={".x": 1}))
+    message = Message("Put", {"id": 7, "key": "x"})
+    event = Event(id=0, time=0, kind="deliver", node="s1", sender="c0", message=message, changes=changes)
+    assert row_of(event, ["x"]) == Row("c0 → s1", "Put", "key=x id=7", "data.x: unset → 1; count: 1 → 2")
+
+
+def test_any_value_can_be_stored_and_has_no_address():
+    encoded = encode((object(), 2**70, float("nan"), "\ud800", {("a", 1): b"\xff"}))
+    assert json.decode(json.encode(encoded)) == encoded
+    assert text(encoded).startswith("[<object object>, 1180591620717411303424, nan, ")
+
+
+def test_different_keys_have_different_segments():
+    keys = [1, "1", (1,), (1, 2), ((1, 2),), "$", "a", ".a", None, "null", b"a", ()]
+    assert len(set(map(segment, keys))) == len(keys)
+
+
+def test_a_mutable_struct_in_a_state_is_copied():
+    class Entry(Struct):
+        value: str
+
+    entry = Entry("nothing")
+    before = frozen(entry, set())
+    entry.value = "a"
+    (change,) = changed((), before, frozen(entry, set()))
+    assert (change.path, change.before, change.after) == (("value",), "nothing", "a")
+
+
+@given(st.text(), st.text(), st.integers(40, 120))
+def test_a_row_fits_its_width_and_cannot_steer_a_terminal(data, value, width):
+    changes = (Change(("memory", ".x"), "set", after=value),)
+    event = Event(id=0, time=0, kind="deliver", node="s1", sender="c0", message=Message(data=data), changes=changes)
+    _, line = table_lines(Story(sentences=(Sentence(time=0, node="", text="", row=row_of(event)),)), 0, width)
+    assert len(line.text) <= width
+    assert line.text.isprintable()
+
+
+def test_a_short_table_keeps_the_failure_and_the_best_ranks():
+    steps = [
+        Sentence(time=0, node="s1", text=name, rank=int(name[1]), is_failure=name == "c3")
+        for name in ("a0", "b2", "c3", "d1")
+    ]
+    _, *lines = table_lines(Story(sentences=tuple(steps)), 0, most=3)
+    assert [(line.text[-2:], line.tone) for line in lines] == [("a0", "plain"), ("c3", "bad"), ("d1", "plain")]
+
+
+def test_of_many_faults_the_last_in_time_are_listed():
+    kills = [Effect(unit=unit, family="kill", started=(9 - unit) * 10**6) for unit in range(6)]
+    assert faults_field(kills, 0).value == "2 earlier, kill at 6.0 ms, kill at 7.0 ms, kill at 8.0 ms, kill at 9.0 ms"
