@@ -112,7 +112,7 @@ def play(
         of_staller = tuple(fault for fault in scripted if fault.unit not in planned) if prepared.plan.stalls else ()
         if seen.servers is not None and seen.trace.transfers:
             seen = msgspec.structs.replace(seen, servers=with_contacts(seen.servers, history, seen.trace.transfers))
-        played = Played(history, summary, faults + of_staller, seen, ending.interrupted)
+        played = Played(history, summary, faults + of_staller, seen, ending.interrupted, ending.is_overloaded)
         played = with_failed_programs(played) if test.workload == TESTS else played
         warnings = (
             *unpromised(system, prepared.deployment),

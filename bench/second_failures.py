@@ -8,6 +8,7 @@ from typing import Final
 import msgspec
 
 from splitbrain.reports.failure import failure_of
+from splitbrain.reports.record import Doubt
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import clipped
 
@@ -29,15 +30,17 @@ def may_lack_requests(result: RunResult) -> bool:
 
 
 def with_workload_doubt(result: RunResult) -> RunResult:
-    record = msgspec.structs.replace(result.record, warnings=(CUT, *result.record.warnings))
+    record = msgspec.structs.replace(
+        result.record, warnings=(CUT, *result.record.warnings), doubts=("partial-workload",)
+    )
     return replace(result, record=record)
 
 
-def second_failure_lines(sentence: str, command: str, warnings: Sequence[str] = ()) -> list[Line]:
+def second_failure_lines(sentence: str, command: str, doubts: Sequence[Doubt] = ()) -> list[Line]:
     """A second failure, with the command that shows it."""
     text = f"A repeat failed in another way: {clipped(sentence, 160)}"
     return [
-        Line(f"{text} ({CUT})", "unsure") if CUT in warnings else Line(text, "bad"),
+        Line(f"{text} ({CUT})", "unsure") if "partial-workload" in doubts else Line(text, "bad"),
         Line(f"  {command}", "command"),
     ]
 
@@ -45,6 +48,6 @@ def second_failure_lines(sentence: str, command: str, warnings: Sequence[str] = 
 def kept_second_failures(directory: Path) -> Iterator[Line]:
     """The second failures in a run's directory, each sentence once."""
     records = ((read_record(path.parent), path.parent) for path in sorted(directory.glob(f"{OTHERS}/*/{RESULTS}")))
-    places = {record.sentence: (place, record.warnings) for record, place in records if record is not None}
-    for sentence, (place, warnings) in places.items():
-        yield from second_failure_lines(sentence, replay_command(place), warnings)
+    places = {record.sentence: (place, record.doubts) for record, place in records if record is not None}
+    for sentence, (place, doubts) in places.items():
+        yield from second_failure_lines(sentence, replay_command(place), doubts)

@@ -24,10 +24,9 @@ MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
 """The names for a read that misses a write. Later reads decide between them."""
 
 EXCUSED: Final = "excused: "
-"""The start of a warning that gives the reason why a failure does not count. Such a warning is always printed."""
-DOUBTED: Final = "it fails only with "
-"""The start of the sentence of a run that is unknown, because its failure may be due to a risky move of the search."""
+"""The label of the warnings in `RunRecord.ignored`."""
 UNWEIGHED: Final = "the search had skipped time or chosen larger sizes, and no repeat has ruled that out as the cause"
+"""The warning for the doubt `control-pending`."""
 
 
 class Graded(Protocol):

@@ -5,10 +5,11 @@ must not follow later changes of wording.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from .origin import CRASH, Origin, exit_name
+from .record import Doubt
 
 WORDS: Final = 3
 """A finding of so few words is part of a name, as in `set: lost`."""
@@ -20,6 +21,23 @@ _ENDING: Final = re.compile(r"(?<=ended by itself)(?: at … s)?,? with code …
 _SIGNAL: Final = re.compile(r"ended by itself(?: at \S+ s)?,? with code (-\d+)")
 _LOGGED_ERROR: Final = re.compile(r"assert|panic|fatal|error|exception|terminate|is not true", re.IGNORECASE)
 _OPERATION: Final = re.compile(r"([^…]+), of (\S+)")
+_DOUBTS: Final[Mapping[Doubt, str]] = {
+    "risky-move": "it fails only with ",
+    "overloaded": "overloaded: ",
+    "unchecked": "the check was interrupted; ",
+}
+_DOUBTS_IN_WARNINGS: Final[Mapping[Doubt, str]] = {
+    "control-pending": "the search had skipped time or chosen larger sizes",
+    "partial-workload": "this trial has only some of the requests",
+}
+
+
+def states_of(sentence: str, warnings: Sequence[str]) -> dict[str, tuple[str, ...]]:
+    """The fields `doubts` and `ignored` for a record or a campaign row that was stored without them."""
+    doubts = [doubt for doubt, start in _DOUBTS.items() if sentence.startswith(start)]
+    doubts += [doubt for doubt, start in _DOUBTS_IN_WARNINGS.items() for each in warnings if each.startswith(start)]
+    ignored = tuple(each for each in warnings if each.startswith("excused: "))
+    return {"doubts": tuple(doubts), "ignored": ignored}
 
 
 def origin_of(cause: str, sentence: str = "", found_by: Sequence[str] = ()) -> Origin:

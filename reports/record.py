@@ -14,6 +14,8 @@ from .story.story import Story
 from .tested import Tested
 
 Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]
+Doubt = Literal["risky-move", "control-pending", "partial-workload", "overloaded", "unchecked"]
+"""A state that qualifies the grade of a run. docs/reference/results.md describes each."""
 
 EXACT_REPLAY = "replays it exactly"
 """The value of `RunRecord.again` for a command that needs no caveat."""
@@ -135,6 +137,9 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The servers that formed a connected majority during a partition, and served no client."""
     cut_short: bool = False
     """Whether the run was interrupted. If it had failed by then, that is its grade."""
+    doubts: tuple[Doubt, ...] = ()
+    ignored: tuple[str, ...] = ()
+    """Those of the `warnings` that say why a failure does not count. They are always printed."""
 
     @property
     def is_complete(self) -> bool:

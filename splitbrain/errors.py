@@ -66,8 +66,8 @@ class WorldError(SplitbrainError):
     """Something that a run needs has failed, through no fault of the system under test."""
 
 
-OVERLOADED = "overloaded"
-"""The start of the WorldError that ends a simulated storm. Such a run is unknown, and a search goes on after it."""
+class OverloadError(WorldError):
+    """A simulated server worked far more than a real one could. Its run is unknown, and a search goes on."""
 
 
 class RunDirectoryError(SplitbrainError):

@@ -2,6 +2,7 @@
 
 import ast
 import importlib
+import importlib.util
 import re
 from collections.abc import Iterator
 from functools import cache
@@ -67,7 +68,7 @@ def import_statements() -> list[tuple[Path, ast.ImportFrom]]:
 
 @cache
 def imports() -> list[tuple[str, tuple[str, ...], tuple[str, ...]]]:
-    """Each import within the project: its place, the importer, and the imported."""
+    """Each import within the project: its place, the importer, and the imported. Late loading counts too."""
     found = []
     for path, node in import_statements():
         named = node.module.split(".") if node.module else []
@@ -79,7 +80,17 @@ def imports() -> list[tuple[str, tuple[str, ...], tuple[str, ...]]]:
             continue
         place = f"{path.relative_to(ROOT)}:{node.lineno}"
         found += [(place, name_of(path), (*module, alias.name)) for alias in node.names]
+    for path, home, package in late_names():
+        module = importlib.util.resolve_name(home.partition(":")[0], package)
+        found.append((f"{path.relative_to(ROOT)}: {home}", name_of(path), tuple(module.split(".")[1:])))
     return found
+
+
+def late_names() -> Iterator[tuple[Path, str, str]]:
+    """Each string such as `"splitbrain.bench.run:run"`, with its file and that file's package."""
+    for path in MODULES:
+        for home in re.findall(r'"((?:splitbrain)?\.[\w.]+:\w+)"', path.read_text()):
+            yield path, home, ".".join(("splitbrain", *name_of(path)[:-1]))
 
 
 def entries(package: str) -> Iterator[tuple[str, str, str]]:
@@ -146,11 +157,7 @@ def test_imports_within_a_top_level_folder_are_relative() -> None:
 
 
 def test_every_name_for_late_loading_resolves() -> None:
-    homes = {
-        (home, ".".join(("splitbrain", *name_of(path)[:-1])))
-        for path in MODULES
-        for home in re.findall(r'"((?:splitbrain)?\.[\w.]+:\w+)"', path.read_text())
-    }
+    homes = {(home, package) for _, home, package in late_names()}
     assert {"splitbrain.systems.raft:system", ".queues:queue"} <= {home for home, _ in homes}
     for home, package in homes:
         assert resolve(home, package) is not None

@@ -6,7 +6,7 @@ from dataclasses import replace as changed
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.reports.failure import DOUBTED, EXCUSED, UNWEIGHED, failure_of
+from splitbrain.reports.failure import failure_of
 from splitbrain.reports.words import clipped
 
 from ..definition.test import Test
@@ -28,7 +28,7 @@ class AimedRun(SearchRun):
         for risk in RISKS:
             if not (result.found_by and risk.came_before_failure(result)):
                 continue
-            self._hold(result, UNWEIGHED)
+            self._hold_until_control(result)
             weighed = weigh(result, risk, self._investigation.control)
             if weighed.outcome == "failure":
                 self._investigation.record(weighed.careful)
@@ -74,14 +74,16 @@ class AimedRun(SearchRun):
 
     def _excuse(self, risk: Risk, sentence: str, shown: str) -> None:
         self._avoid(risk.name)
-        self._notes.append(
-            f"{EXCUSED}{clipped(sentence, QUOTED)}. This also happens with {risk.words} alone, so {risk.limit}. "
+        self._ignore(
+            f"{clipped(sentence, QUOTED)}. This also happens with {risk.words} alone, so {risk.limit}. "
             f"The search goes on without {risk.words}. To see it: {shown}"
         )
 
     def _doubted(self, risk: Risk, result: RunResult, shown_by: RunResult) -> RunResult:
         self._avoid(risk.name)
         failure = clipped(result.record.sentence, QUOTED)
-        sentence = f"{DOUBTED}{risk.words}, so {risk.limit} ({risk.advice}): {failure}"
-        record = replace(result.record, grade="unknown", sentence=sentence, command=self._shown(shown_by))
+        sentence = f"it fails only with {risk.words}, so {risk.limit} ({risk.advice}): {failure}"
+        record = replace(
+            result.record, grade="unknown", sentence=sentence, command=self._shown(shown_by), doubts=("risky-move",)
+        )
         return changed(result, record=record)

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.reports.effort import Effort
-from splitbrain.reports.failure import DOUBTED
+from splitbrain.reports.failure import EXCUSED, UNWEIGHED
 from splitbrain.reports.sites import RunSites
 
 from ..allowance import OutOfTime
@@ -52,6 +52,7 @@ class SearchRun(ABC):
         self._folder = folder
         self._stored: Path | None = None
         self._notes: list[str] = []
+        self._ignored: list[str] = []
 
     @property
     def result(self) -> RunResult:
@@ -99,11 +100,21 @@ class SearchRun(ABC):
     def _hold(self, result: RunResult, *warnings: str) -> None:
         """Make this the result. It is stored unless it has passed, or `_shown` has stored it."""
         all_warnings = tuple(dict.fromkeys((*self._notes, *warnings, *result.record.warnings)))
-        result = changed(result, record=replace(result.record, warnings=all_warnings), directory=None)
-        if self._folder is not None and result.grade != "valid" and not result.record.sentence.startswith(DOUBTED):
+        ignored = tuple(dict.fromkeys((*self._ignored, *result.record.ignored)))
+        result = changed(result, record=replace(result.record, warnings=all_warnings, ignored=ignored), directory=None)
+        if self._folder is not None and result.grade != "valid" and "risky-move" not in result.record.doubts:
             self._tell(result)
             result = store(result, self._folder / f"{run_id(result.test)}-first")
         self._take(result)
+
+    def _hold_until_control(self, result: RunResult) -> None:
+        """Hold a failure that a choice of the search may still explain."""
+        self._hold(changed(result, record=replace(result.record, doubts=("control-pending",))), UNWEIGHED)
+
+    def _ignore(self, explanation: str) -> None:
+        """Tell the user why a failure does not count."""
+        self._notes.append(EXCUSED + explanation)
+        self._ignored.append(EXCUSED + explanation)
 
     def _take(self, result: RunResult) -> None:
         if self._stored is not None and result.unwritten:

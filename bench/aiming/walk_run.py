@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis.aiming import tuning
 from splitbrain.reports.effort import Effort
-from splitbrain.reports.failure import EXCUSED, UNWEIGHED, failure_of, failures_of
+from splitbrain.reports.failure import failure_of, failures_of
 from splitbrain.reports.words import clipped
 
 from ..definition.test import Test
@@ -42,7 +42,7 @@ class WalkRun(SearchRun):
             self.judge(self._give_up(choices[0], test, str(error), command(_without_faults(test))))
             return
         if result.found_by and choices:
-            self._hold(result, UNWEIGHED)
+            self._hold_until_control(result)
             if (proof := self._proof_of_limit(test)) is not None:
                 self.judge(self._give_up(choices[0], test, proof.record.sentence, self._shown(proof)))
                 return
@@ -76,8 +76,8 @@ class WalkRun(SearchRun):
         usual = with_usual(test, names)
         self.effort = replace(self.effort, sizes=tuple(each for each in chosen.items() if each[0] not in names))
         self._avoid(name)
-        self._notes.append(
-            f"{EXCUSED}{clipped(sentence, QUOTED)}. This happens without faults when the search chooses {chosen[name]} "
+        self._ignore(
+            f"{clipped(sentence, QUOTED)}. This happens without faults when the search chooses {chosen[name]} "
             f"{name}, so it goes on with {getattr(usual, name)}. To see it: {shown}"
         )
         return usual

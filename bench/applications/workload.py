@@ -4,7 +4,7 @@ import random
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import lru_cache, partial
+from functools import partial
 from itertools import count
 from typing import Final
 
@@ -14,12 +14,10 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.nemesis.selection import NONE
-from splitbrain.support.loading import resolve
 from splitbrain.systems.random_streams import stream
 
 from ..definition.catalogue import TESTS
 from ..definition.generators import Each, Generator, Repeat, Request, Reserve
-from ..definition.own_files import hashes
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from .templates import ANYTIME, EVENTUALLY, FINALLY, PARALLEL, SERIAL, SINGLETON, Template, named
@@ -56,7 +54,7 @@ def workload_of(template: Template) -> Workload:
         "the application's test programs",
         partial(_calls, template),
         (Successes(),),
-        measure_suite=partial(_measure_suite, template),
+        measure_suite=partial(_suite_alone, template),
         sudden_ends=sudden_ends,
     )
 
@@ -81,22 +79,12 @@ def _singleton(template: Template, draw: random.Random) -> str:
     return draw.choice(singletons) if singletons and (not repeated or draw.random() < 0.5) else ""
 
 
-def _measure_suite(template: Template, test: Test) -> int | None:
+def _suite_alone(template: Template, test: Test) -> Test | None:
     """See `Workload.measure_suite`. All seeds share one run without faults."""
     name = _singleton(template, stream(test.seed, "workload", "calls"))
     if not name or test.faults == NONE or test.schedule or test.requests or not test.rules.runs_as_docker:
         return None
-    alone = replace(test, seed=0, faults=NONE, plan=None, requests=(Request(name, input=BEFORE_IDS + 1, at=0),))
-    return _length_of(alone, template[name].file, tuple(hashes(test).items()))
-
-
-@lru_cache
-def _length_of(test: Test, *files: object) -> int:
-    """The files are arguments so that a changed suite is measured again."""
-    result = resolve("splitbrain.bench.run:run")(test)
-    if result.grade == "interrupted":
-        raise KeyboardInterrupt
-    return sum(each.completed - each.invoked for each in result.history.operations if each.outcome == "ok")
+    return replace(test, seed=0, faults=NONE, plan=None, requests=(Request(name, input=BEFORE_IDS + 1, at=0),))
 
 
 def _request(name: str, numbers: Iterator[int]) -> Request:

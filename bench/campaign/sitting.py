@@ -210,7 +210,7 @@ class Sitting:
             failure = row.system, row.origin, True
             if not row.found_by or self._is_counted(row):
                 continue
-            doubt = f" ({CUT})" if CUT in row.run_warnings else ""
+            doubt = f" ({CUT})" if "partial-workload" in row.doubts else ""
             if is_known and not doubt:
                 self._count_others([row])
             elif failure not in self._foretold:

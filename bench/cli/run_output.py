@@ -8,7 +8,6 @@ from typing import Final
 from splitbrain.checkers.checker import Budget
 from splitbrain.reports import digest
 from splitbrain.reports.crash_text import with_fatal_line
-from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.judged_run import JudgedRun, shrinkage
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.summary import Line, details, headline
@@ -136,14 +135,14 @@ def brief(
     """A run in a few lines, which end with its verdict, its command and its files."""
     record, shown = results.record, smallest or results
     verdict = digest.verdict_line(record, shown.violation)
-    excuses = [Line(text, "unsure", verdict=True) for text in record.warnings if text.startswith(EXCUSED)]
+    excuses = [Line(text, "unsure", verdict=True) for text in record.ignored]
     if verbosity() == "quiet":
         return [*excuses, Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
     again = digest.again_lines(record) if shown.size == results.size else digest.again_lines(shown.record, record)
     end = [*excuses, *remarks, verdict, *again, *files]
     screen = digest.PASS_ROWS if record.grade == "valid" else digest.FAILURE_ROWS
     room = screen - spare - sum(map(rows, end))
-    warnings = (*(text for text in record.warnings if not text.startswith(EXCUSED)), *warnings)
+    warnings = (*(text for text in record.warnings if text not in record.ignored), *warnings)
     if shown.violation is None:
         return [*digest.warning_lines(warnings, max(room, WARNING_ROWS), rows), *end]
     sizes = [] if shown.size == results.size else [Line(f"{shrinkage(shown.size, results.size)}:", "dim")]

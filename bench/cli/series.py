@@ -143,4 +143,4 @@ def row_lines(row: Row) -> Iterator[Line]:
     if row.exit_code:
         yield Line(f"  {row.command}", "command")
     for other in row.others or ():
-        yield from second_failure_lines(other.sentence, other.command, other.run_warnings)
+        yield from second_failure_lines(other.sentence, other.command, other.doubts)

@@ -117,7 +117,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         keep_original(original, result.directory)
     link_latest(runs_dir, result.directory)
     for other in investigation.other_failures(before, result.directory):
-        show(second_failure_lines(other.record.sentence, other.record.command, other.record.warnings))
+        show(second_failure_lines(other.record.sentence, other.record.command, other.record.doubts))
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
     if shrunk.interrupted:
         show([shrink_hint(test, result.directory or path, is_begun=True)])

@@ -60,8 +60,8 @@ class Workload:
     given the runner, the world and the test."""
     expires: bool = False
     """Whether a correct server may change the data or the answers when time is skipped, as by retention."""
-    measure_suite: "Callable[[Test], int | None] | None" = None
-    """If one long operation is the whole test, gives its nanoseconds without faults, or 0 if it fails even then."""
+    measure_suite: "Callable[[Test], Test | None] | None" = None
+    """If one long operation is the whole test, gives the test that runs only this operation, without faults."""
     sudden_ends: float = 0
     """The share of an application's runs that may go from the faults straight to the checks."""
 

@@ -265,7 +265,13 @@ def _unknown(found: object, known: object) -> Iterator[str]:
 def read_results(directory: Path) -> Results | None:
     """The results of a run; None if it did not get so far, or they cannot be read."""
     results = decoded(directory / RESULTS, Results)
-    if results is None or results.violation is None or results.violation.name:
+    if results is None:
+        return None
+    record = results.record
+    if not (record.doubts or record.ignored):
+        record = msgspec.structs.replace(record, **legacy.states_of(record.sentence, record.warnings))
+        results = msgspec.structs.replace(results, record=record)
+    if results.violation is None or results.violation.name:
         return results
     violation = msgspec.structs.replace(results.violation, name=legacy.name_of_run(results.cause))
     return msgspec.structs.replace(results, violation=violation)

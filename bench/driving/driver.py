@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from splitbrain.errors import OVERLOADED, ContractError, WorldError
+from splitbrain.errors import ContractError, OverloadError, WorldError
 from splitbrain.histories.event import Event
 from splitbrain.histories.journal import Journal, MemoryJournal
 from splitbrain.reports.record import Finding
@@ -42,6 +42,7 @@ class Ending(Struct, frozen=True):
     """The violations that the world found after the last operation."""
     can_go_on: bool = False
     """Whether it has only reached the time `until`."""
+    is_overloaded: bool = False
 
 
 class Record:
@@ -118,8 +119,10 @@ def drive(
         return Ending(findings=world.findings() if runner.done else ())
     except KeyboardInterrupt:
         return Ending(BY_USER)
+    except OverloadError as error:
+        return Ending(str(error), is_overloaded=True)
     except WorldError as error:
-        return Ending(str(error) if str(error).startswith(OVERLOADED) else f"the run could not go on: {error}")
+        return Ending(f"the run could not go on: {error}")
     except OSError as error:
         if not (runner.operations and out_of_files(error)):
             raise

@@ -9,7 +9,7 @@ from splitbrain.checkers.stats import ERRORS, commonest_errors
 from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.failure import EXCUSED
-from splitbrain.reports.record import Crash, Finding, RunRecord
+from splitbrain.reports.record import Crash, Doubt, Finding, RunRecord
 from splitbrain.reports.scenes import place_of_walk
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.sites import faults_at_place, place_sentence
@@ -45,9 +45,11 @@ def record_of(
     objection = objection_to(measured)
     of_world = played.world.objection
     findings = _counted_findings(measured, judged)
-    passed_over = [each for each in summary.findings if _is_ignored(each, measured) and not _has_violation(judged)]
-    warnings = (*(f"{EXCUSED}{each.title}, which --goal {test.goal} does not count" for each in passed_over), *warnings)
-    observed = Observed(findings, summary.liveness, summary.crashes, objection, of_world, interrupted)
+    ignored = tuple(_ignored_failures(measured, judged))
+    warnings = (*ignored, *warnings)
+    observed = Observed(
+        findings, summary.liveness, summary.crashes, objection, of_world, interrupted, played.is_overloaded
+    )
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
     outage = unserved_majority(measured)
     if outage is not None and graded != ("vacuous", outage.sentence):
@@ -87,6 +89,8 @@ def record_of(
         place=place_of_walk(summary.changes) if grade in ("invalid", "crashed") else "",
         unserved_majority=outage.servers if outage else (),
         cut_short=bool(played.interrupted),
+        doubts=_doubts(played, interrupted),
+        ignored=ignored,
     )
 
 
@@ -100,13 +104,11 @@ def with_place(record: RunRecord, blamed: int) -> RunRecord:
 
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:
     """What happened in a run that nobody asked for; `watched` says whether its invariants were looked at."""
-    is_elsewhere = test.remote is not None or system.cluster is not None
-    on_loss = "{}; check its host, and run again" if is_elsewhere else EXCUSED + "after a fault beyond its model, {}"
+    lost = played.summary.lost if _is_elsewhere(test, system) else ()
     unwatched = f"the invariants of {test.system} are checked only in the simulator; run it there too"
     return (
-        *(on_loss.format(lost) for lost in played.summary.lost),
+        *(f"{each}; check its host, and run again" for each in lost),
         *played.summary.warnings,
-        *_excused(played.summary.crashes),
         *filter(
             None, (stall_before_crash(each.node, each.time, played.effects) for each in played.summary.crashes[:1])
         ),
@@ -126,6 +128,28 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
         f"the fault model names the group {named}, but the servers are in {others}, so the faults allowed for that "
         "group are not injected; use the same name in both",
     )
+
+
+def _doubts(played: Played, interrupted: str) -> tuple[Doubt, ...]:
+    if played.is_overloaded:
+        return ("overloaded",)
+    return ("unchecked",) if interrupted and not played.interrupted else ()
+
+
+def _ignored_failures(measured: Measurement, judged: Verdicts) -> Iterator[str]:
+    """A warning for each failure that was observed and does not count."""
+    test, summary = measured.test, measured.played.summary
+    for finding in summary.findings:
+        if _is_ignored(finding, measured) and not _has_violation(judged):
+            yield f"{EXCUSED}{finding.title}, which --goal {test.goal} does not count"
+    if not _is_elsewhere(test, measured.system):
+        yield from (f"{EXCUSED}after a fault beyond its model, {lost}" for lost in summary.lost)
+    yield from summary.ignored
+    yield from _excused(summary.crashes)
+
+
+def _is_elsewhere(test: Test, system: System) -> bool:
+    return test.remote is not None or system.cluster is not None
 
 
 def _counted_findings(measured: Measurement, judged: Verdicts) -> tuple[Finding, ...]:

@@ -20,8 +20,8 @@ _FAILED: Final = re.compile(r"(?:\w+: )?exit code (?!12[67]\b)")
 def with_failed_programs(played: Played) -> Played:
     """The run with a finding or an excuse for each such program."""
     summary = played.summary
-    findings, warnings = (*summary.findings, *_findings(played)), (*summary.warnings, *_excuses(played))
-    return replace(played, summary=replace(summary, findings=findings, warnings=warnings))
+    findings = (*summary.findings, *_findings(played))
+    return replace(played, summary=replace(summary, findings=findings, ignored=_excuses(played)))
 
 
 def _findings(played: Played) -> tuple[Finding, ...]:

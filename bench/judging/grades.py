@@ -9,7 +9,6 @@ from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.stats import vacuous
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.errors import OVERLOADED
 from splitbrain.histories.history import History
 
 if TYPE_CHECKING:
@@ -33,6 +32,7 @@ class Observed(Struct, frozen=True):
     objection: "tuple[Grade, str] | None" = None
     of_world: "tuple[Grade, str] | None" = None
     interrupted: str = ""
+    is_overloaded: bool = False
 
 
 UNFINISHED: Final = Observed(
@@ -52,7 +52,7 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: Observed | None
     if broken is not None:
         return broken[0], "; ".join(filter(None, (broken[1], run.interrupted)))
     if run.interrupted:
-        return "unknown" if run.interrupted.startswith(OVERLOADED) else "interrupted", run.interrupted
+        return "unknown" if run.is_overloaded else "interrupted", run.interrupted
     grade, sentence = grade_history(history, verdicts)
     if run.of_world is not None and grade != "unknown":
         return run.of_world
@@ -67,7 +67,7 @@ def observed_in(record: "RunRecord", *, has_other_checkers: bool) -> Observed:
     objection = record.objection
     if is_cut_short(record):
         objection = "interrupted", f"no answer was wrong until the run was cut short ({record.sentence})"
-    elif record.grade in ("vacuous", "inert") or record.sentence.startswith(OVERLOADED):
+    elif record.grade in ("vacuous", "inert") or "overloaded" in record.doubts:
         objection = record.grade, record.sentence
     elif has_other_checkers and record.grade in ("invalid", "unknown"):
         objection = record.grade, f"its own checkers said so: {record.sentence}"
@@ -76,7 +76,7 @@ def observed_in(record: "RunRecord", *, has_other_checkers: bool) -> Observed:
 
 def is_cut_short(record: "RunRecord") -> bool:
     """Whether the run itself was interrupted, and not only the check of its history."""
-    return record.grade == "interrupted" and record.sentence != CHECK_INTERRUPTED
+    return record.grade == "interrupted" and "unchecked" not in record.doubts
 
 
 def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade, str]":

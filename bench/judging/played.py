@@ -44,6 +44,8 @@ class Summary:
     """For each operation that was given up after a timeout of its own request, that timeout."""
     changes: tuple[Change, ...] = ()
     """The ends of the scenes of a walk."""
+    ignored: tuple[str, ...] = ()
+    """The reasons why failures of test programs do not count."""
 
 
 @dataclass(frozen=True)
@@ -55,6 +57,7 @@ class Played:
     faults: Sequence[Fault]
     world: WorldRecord
     interrupted: str = ""
+    is_overloaded: bool = False
 
     @property
     def effects(self) -> tuple[Effect, ...]:

@@ -13,7 +13,7 @@ from unittest import SkipTest
 
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.digest import counterexample
-from splitbrain.reports.failure import DOUBTED, EXCUSED, failure_of
+from splitbrain.reports.failure import EXCUSED, failure_of
 from splitbrain.reports.run_text import run_lines
 from splitbrain.reports.violation import violation_of
 from splitbrain.reports.words import counted, printable
@@ -84,7 +84,7 @@ def verify(
         return _discarded(result)
     if record.grade in EMPTY and record.tested and record.tested.succeeded:
         _discarded(result)
-        raise SkipTest("; ".join((f"{record.grade}: {record.sentence}", *_excuses(result))))
+        raise SkipTest("; ".join((f"{record.grade}: {record.sentence}", *record.ignored)))
     lines: list[str] = []
     with Aftermath("its explanation") as aftermath:
         if result.interrupted:
@@ -108,7 +108,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
     for result in chain(moved, map(_run_variant, variants(passed.test)) if kept_for else ()):
         failure = failure_of(result)
         is_wrong = failure is not None and (failure.key == kept_for or not may_lack_requests(result))
-        if is_wrong or result.grade == "interrupted" or result.record.sentence.startswith(DOUBTED):
+        if is_wrong or result.grade == "interrupted" or "risky-move" in result.record.doubts:
             return result
         if failure is not None:
             _note(f"{EXCUSED}a variant lacks requests of its workload, which may explain this: {failure.cause}")
@@ -143,12 +143,8 @@ def _run_variant(test: Test) -> RunResult:
     return replace(known[-1], interrupted=known[-1].interrupted or aftermath.interrupted)
 
 
-def _excuses(result: RunResult) -> list[str]:
-    return [text for text in result.record.warnings if text.startswith(EXCUSED)]
-
-
 def _note_excuses(result: RunResult) -> None:
-    for text in _excuses(result):
+    for text in result.record.ignored:
         _note(text)
 
 
@@ -200,7 +196,7 @@ def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[s
         raise KeyboardInterrupt
     yield from (*_shown(kept), "")
     for other in investigation.other_failures(result, kept.directory):
-        lines = second_failure_lines(other.record.sentence, other.record.command, other.record.warnings)
+        lines = second_failure_lines(other.record.sentence, other.record.command, other.record.doubts)
         yield from (line.text for line in lines)
     if not repeats:
         yield from ("The run is kept, with a report:", f"  {kept.directory}{os.sep}{REPORT}", *_again(kept))

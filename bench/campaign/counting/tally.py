@@ -13,7 +13,6 @@ from splitbrain.reports.assertions import Share, Shares
 from splitbrain.reports.branches import Branches
 from splitbrain.reports.cause import alike
 from splitbrain.reports.effort import Efforts
-from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.sites import RunSites, SiteCoverage
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted, variant
@@ -154,10 +153,9 @@ class Tally:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():
                 files.setdefault(file, set()).update(arcs)
-        excuses = [text for text in row.run_warnings if text.startswith(EXCUSED)]
-        for text in excuses:
+        for text in row.ignored:
             self.excuses.setdefault((row.system, alike(text)), (row.seed, text))
-        if row.passed and len(row.run_warnings) > len(excuses):
+        if row.passed and len(row.run_warnings) > len(row.ignored):
             runs, example = self.warned.get(row.system, (0, row))
             self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
         return None if row.passed else self._add_symptom(row, is_test=True)

@@ -2,8 +2,6 @@
 
 from collections.abc import Callable
 
-from splitbrain.reports.failure import UNWEIGHED
-
 from .row import Row
 
 
@@ -30,7 +28,7 @@ class EarlyVerdicts:
 
 def is_certain(row: Row) -> bool:
     """Whether no risky move of the search can still excuse the failure."""
-    return UNWEIGHED not in row.run_warnings
+    return "control-pending" not in row.doubts
 
 
 def early_sentence(row: Row) -> str:

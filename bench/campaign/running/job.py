@@ -148,7 +148,11 @@ class _Work:
     def _run_again(self, result: RunResult, wanted: Path) -> RunResult:
         record = result.record
         recording = Recording(
-            result.test.plan, replay_command(wanted), trial_log=record.event_log, warnings=record.warnings
+            result.test.plan,
+            replay_command(wanted),
+            trial_log=record.event_log,
+            warnings=record.warnings,
+            ignored=record.ignored,
         )
         return self._run(result.test, str(wanted), recording)
 
@@ -281,6 +285,8 @@ def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
         tested=record.tested,
         assertions=record.assertions,
         run_warnings=record.warnings,
+        doubts=record.doubts,
+        ignored=record.ignored,
         sites=sites,
         plan=None if passed else result.test.plan,
     )

@@ -11,9 +11,8 @@ from splitbrain.nemesis.plan import Plan
 from splitbrain.reports import legacy
 from splitbrain.reports.assertions import Assertion
 from splitbrain.reports.effort import Effort
-from splitbrain.reports.failure import DOUBTED
 from splitbrain.reports.origin import Origin
-from splitbrain.reports.record import Grade
+from splitbrain.reports.record import Doubt, Grade
 from splitbrain.reports.sites import RunSites
 from splitbrain.reports.tested import Tested
 
@@ -104,6 +103,9 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     """The `name`, `operation` and `time` of the `Failure`."""
     worker: str | msgspec.UnsetType = msgspec.UNSET
     """The name and address of the Dask worker that ran it."""
+    doubts: tuple[Doubt, ...] = ()
+    ignored: tuple[str, ...] = ()
+    """As in `RunRecord`."""
 
     def as_run(self, planned: Test) -> Test:
         """The planned test with all that a search has chosen for this run."""
@@ -137,7 +139,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def is_doubted(self) -> bool:
         """Whether it has seen a failure that may be no bug. Even one such run keeps a campaign from passing."""
-        return self.grade == "unknown" and self.sentence.startswith(DOUBTED)
+        return "risky-move" in self.doubts
 
     @property
     def cost(self) -> tuple[bool, int, int, int]:

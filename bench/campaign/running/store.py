@@ -23,6 +23,7 @@ from typing import IO, Final, TypeVar
 import msgspec
 
 from splitbrain.errors import RunDirectoryError
+from splitbrain.reports import legacy
 from splitbrain.reports.event_files import as_json
 from splitbrain.support import output_file
 from splitbrain.support.file_lock import try_lock
@@ -165,6 +166,12 @@ def read_repeats(directory: Path) -> Iterator[Repeat]:
     return _read(directory / REPEATS, Repeat)
 
 
+def _with_states(row: R) -> R:
+    if row.doubts or row.ignored:
+        return row
+    return msgspec.structs.replace(row, **legacy.states_of(row.sentence, row.run_warnings))
+
+
 def _read(path: Path, kind: type[R]) -> Iterator[R]:
     decode = msgspec.json.Decoder(kind).decode
     try:
@@ -173,7 +180,7 @@ def _read(path: Path, kind: type[R]) -> Iterator[R]:
                 if not line.endswith(b"\n"):
                     return
                 try:
-                    yield decode(line)
+                    yield _with_states(decode(line))
                 except msgspec.DecodeError as error:
                     raise RunDirectoryError(f"{path}: line {number} is no result: {error}: remove it") from None
     except FileNotFoundError:

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from splitbrain.reports.assertions import Share, shares_sentence
-from splitbrain.reports.failure import EXCUSED
 from splitbrain.reports.sites import SiteCoverage
 from splitbrain.reports.summary import TONES, Line, Tone
 from splitbrain.reports.tested import Tested
@@ -185,7 +184,7 @@ def totals(tally: Tally, *, files: bool = False) -> Iterator[Line]:
             f"{name(system)}: {number_of(runs, 'run')} passed with a warning, such as seed {example.seed}:", "unsure"
         )
         yield from (
-            Line(f"  {plain(text, 1_000)}", "unsure") for text in example.run_warnings if not text.startswith(EXCUSED)
+            Line(f"  {plain(text, 1_000)}", "unsure") for text in example.run_warnings if text not in example.ignored
         )
     yield from excuse_lines(tally)
     for system, shares in tally.assertions.items():

@@ -11,9 +11,8 @@ from splitbrain.errors import ContractError
 from splitbrain.nemesis.application_injector import ApplicationInjector
 from splitbrain.nemesis.effects import detail
 from splitbrain.nemesis.family import REQUESTS
-from splitbrain.nemesis.selection import NONE, limit
+from splitbrain.nemesis.selection import limit
 from splitbrain.reports.record import Finding
-from splitbrain.support.loading import resolve
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Check
 from splitbrain.systems.running.names import is_compose_file
@@ -22,6 +21,7 @@ from ..actions import Action, Completed, Invoke, Report
 from ..crash import CrashError, origin_of
 from ..kind import Setting
 from ..tracer.interceptor import Interceptor
+from ..world import WorldRecord
 from .application_contract import CUT_SHORT, QUIET_FILE
 from .first_start import FirstStart
 from .server import LOOK, Server
@@ -56,7 +56,7 @@ class ApplicationWorld(ExternalWorld):
             lambda name: self._clock.spawn(self._servers[name].start),
         )
         self._failed_start: CrashError | None = None
-        self._has_served = False
+        self._has_served = self._needs_start_control = False
         self._ends_with_checks = bool(setting.plan and setting.plan.outline.ends_with_checks)
         self._unfinished: dict[int, str] = {}
         """The names of the operations that have not ended by themselves."""
@@ -80,6 +80,9 @@ class ApplicationWorld(ExternalWorld):
                 self._has_served |= each.outcome == "ok"
         return reports
 
+    def record(self) -> WorldRecord:
+        return replace(super().record(), needs_start_control=self._needs_start_control)
+
     def _start(self) -> None:
         self._interceptor.interrupts = self._first_start.interrupts
         try:
@@ -90,19 +93,11 @@ class ApplicationWorld(ExternalWorld):
             sentence = f"the start failed after a kill of {detail(self._first_start.units[-1])}: {error}"
             self._failed_start = CrashError(sentence, origin_of(error))
             self._clock.origin += self._clock.now
-            self._require_start_without_kills()
+            self._needs_start_control = True
         self._interceptor.interrupts = None
         for unit in self._first_start.units:
             self._injector.add_past(unit)
         self._grant_quiet_periods()
-
-    def _require_start_without_kills(self) -> None:
-        """Raises the error of an application that never starts or serves. That is a mistake in its set-up, no bug."""
-        test = self._backend.setting.test
-        if not test.requests:  # A shrunk run has had this proof.
-            control = replace(test, faults=NONE, schedule=(), plan=None, operations=1)
-            if resolve("splitbrain.bench.run:run")(control).grade == "interrupted":
-                raise KeyboardInterrupt
 
     def _grant_quiet_periods(self) -> None:
         file = self._workspace.path / QUIET_FILE
@@ -114,7 +109,7 @@ class ApplicationWorld(ExternalWorld):
     def _heal(self) -> None:
         """The first heal lets a server that shuts down finish its work, and the second starts it."""
         if self._first_start.units and not self._has_served:
-            self._require_start_without_kills()
+            self._needs_start_control = True
         self._injector.heal()
         while any(each.is_shutting_down for each in self._traced.values()):
             self._clock.sleep(LOOK)
