@@ -16,6 +16,7 @@ from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.aiming.walks import walking
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.stale_read_hint import stale_read_hint
+from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.bench.worlds.databases.localhost_ports import localhost_ports
 from splitbrain.bench.worlds.databases.server import Server
 from splitbrain.checkers.data_types.durability import MISSING
@@ -68,6 +69,8 @@ def test_a_backup_that_misses_writes_fails_although_clients_follow_the_primary(n
     findings = [each for verdict in result.verdicts for each in verdict.details.get("findings", ())]
     readers = {(each["anomaly"], result.history[each["operations"][-1]].node) for each in findings}
     assert (result.grade, readers) == ("invalid", {(MISSING, "c2")})
+    _, with_final_reads, _ = chosen(result)  # Shrinking begins with these tests.
+    assert run(with_final_reads).found_by == result.found_by
 
 
 @pytest.mark.slow
