@@ -35,17 +35,25 @@ ORDERS = {
             "run",
             "second_failures",
             "investigation",
+            "present_date",
         ),
         *("shrinking", "aiming", "exploring", "campaign", "labs", "suites", "serving", "cli"),
     ),
     "bench.campaign": ("running", "counting", "remembering", "showing", "search", "sitting"),
     "bench.worlds": (
         *("actions", "traceback_lines", "file_limit", "crash", "loops", "world", "provenance", "abilities", "kind"),
-        *("assertions", "base", "nodes", "services", "processes", "shims", "ssh", "tracer"),
+        *("bundle", "assertions", "base", "nodes", "services", "processes", "shims", "ssh", "tracer"),
         *("simulated", "local", "databases", "maelstrom", "running", "choice"),
     ),
 }
 """The entries of these packages. Each may import only from entries before it."""
+MAY_LOAD_LATE = {
+    "histories/history.py": ("histories.", "checkers.linearizability.as_porcupine", "reports."),
+    "checkers/verdict.py": ("reports.",),
+    "bench/definition/catalogue.py": ("bench.workloads.", "bench.labs.", "bench.applications.", "bench.worlds."),
+    "bench/definition/own_files.py": ("bench.applications.",),
+}
+"""The only upward references: convenience methods such as `History.plot`, and the look-up of systems by name."""
 WORLDS = {"simulated", "local", "databases", "maelstrom", "running"}
 TEMPLATES = ROOT / "bench" / "templates"
 """What `splitbrain new` writes: code of its users."""
@@ -81,8 +89,10 @@ def imports() -> list[tuple[str, tuple[str, ...], tuple[str, ...]]]:
         place = f"{path.relative_to(ROOT)}:{node.lineno}"
         found += [(place, name_of(path), (*module, alias.name)) for alias in node.names]
     for path, home, package in late_names():
-        module = importlib.util.resolve_name(home.partition(":")[0], package)
-        found.append((f"{path.relative_to(ROOT)}: {home}", name_of(path), tuple(module.split(".")[1:])))
+        file = path.relative_to(ROOT).as_posix()
+        name = importlib.util.resolve_name(home.partition(":")[0], package).removeprefix("splitbrain.")
+        if not name.startswith(MAY_LOAD_LATE.get(file, ())):
+            found.append((f"{file}: {home}", name_of(path), tuple(name.split("."))))
     return found
 
 
