@@ -1,8 +1,5 @@
 """The data that a report embeds for each run. `static/viewer/types.d.ts` declares the same types for the front end."""
 
-import gzip
-import zlib
-from base64 import b64decode, b64encode
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -20,7 +17,7 @@ from ..faults import spans
 from ..judged_run import JudgedRun
 from ..server_record import LogLine
 from ..times import format_of
-from ..trace.history_events import response_text
+from ..trace.history_events import fault_text, response_text
 from ..trace.rows import Row, row_of
 from ..trace.schema import Event, Trace
 from ..words import clipped, error_of, keyed_request, plain
@@ -57,7 +54,7 @@ class RunData(msgspec.Struct, frozen=True, kw_only=True):
     """Times are nanoseconds on the clock of the history."""
 
     trace: Trace
-    """Without its events, which are in `rows`: a row compresses well beside its event."""
+    """Without its events, which are in `rows`."""
     rows: list[tuple[Event, Row]]
     span: tuple[int, int]
     origin: int
@@ -112,19 +109,6 @@ def run_data(run: JudgedRun, trace: Trace, counterexample: Evidence | None) -> R
     )
 
 
-def packed(data: RunData) -> str:
-    """The data as compressed JSON in base64, which has no character with a meaning in HTML."""
-    return b64encode(gzip.compress(msgspec.json.encode(data), compresslevel=6, mtime=0)).decode()
-
-
-def unpacked(text: str) -> RunData:
-    """Raises ValueError if the text is damaged."""
-    try:
-        return msgspec.json.decode(gzip.decompress(b64decode(text)), type=RunData)
-    except (OSError, EOFError, zlib.error, msgspec.DecodeError) as error:
-        raise ValueError(f"damaged run data: {error}") from error
-
-
 def _window(run: JudgedRun, times: Sequence[int], most: int) -> slice:
     """Up to `most` items, three quarters of them before the failure. A passing run shows its first items."""
     if run.violation is None:
@@ -161,7 +145,7 @@ def _operation_rows(run: JudgedRun, operations: Sequence[Operation]) -> list[Ope
 
 def _faults(run: JudgedRun, end: int) -> Iterator[Interval]:
     for fault in spans(run.history.nemesis):
-        text = clipped(fault.detail or ", ".join(fault.targets), 300)
+        text = clipped(fault_text(fault.family, fault.detail or ", ".join(fault.targets)), 300)
         yield Interval(plain(fault.family), text, fault.targets, fault.start, end if fault.stop is None else fault.stop)
 
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ..trace.rows import row_of
 from ..trace.schema import Event, Trace
-from .data import packed, unpacked
+from .packing import packed, unpacked
 
 RUN_DATA: Final = re.compile(r'(?<=<script class="run-data" type="text/plain">)[^<]+')
 _PRIVATE: Final = re.compile(r"<!--private-->.*?<!--/private-->", re.DOTALL)

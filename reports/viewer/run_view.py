@@ -26,8 +26,9 @@ from ..timeline import Axis, timeline
 from ..times import TimeFormat, format_of, has_durations
 from ..trace.from_history import trace_of_history
 from ..trace.schema import Field, Trace
-from .data import RunData, packed, run_data
+from .data import RunData, run_data
 from .fault_rows import FaultRow, fault_rows
+from .packing import packed
 
 MOST_COUNTEREXAMPLES: Final = 50
 """For each checker."""

@@ -178,6 +178,8 @@ def test_the_overview_selects_and_zooms(viewer: Viewer) -> None:
     viewer.root.get_by_title("Show the whole run").click()
     viewer.find(".time-area").dispatch_event("wheel", {"ctrlKey": True, "deltaY": -200, "clientX": 1440})
     assert viewer.rows == KEY_EVENTS[5:]
+    viewer.find("button", "Hide overview").click()
+    assert viewer.find(".overview").count() == 0
 
 
 def test_all_tabs_share_one_selection(viewer: Viewer) -> None:
@@ -234,7 +236,7 @@ def test_groups_of_lanes_expand_and_two_owners_of_a_key_are_both_shown(blank: Vi
     blank.root.get_by_title("Expand g0").click()
     assert blank.texts(".lane-group b")[:4] == ["s1", "s2", "s3", "×3"]
     assert blank.texts(".interval.owner") == ["g0", "g1"]
-    assert blank.texts(".track-name").count("owner of x") == 2
+    assert blank.find(".intervals:has(.owner)").count() == 2
 
 
 def test_a_liveness_failure_opens_on_the_state_of_the_server_that_was_asked(blank: Viewer) -> None:

@@ -4,7 +4,8 @@ import html
 
 import msgspec
 
-from splitbrain.reports.viewer.data import RunData, unpacked
+from splitbrain.reports.viewer.data import RunData
+from splitbrain.reports.viewer.packing import unpacked
 from splitbrain.reports.viewer.redaction import RUN_DATA
 
 

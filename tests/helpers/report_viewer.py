@@ -63,7 +63,7 @@ class Viewer:
     def assert_every_tab_fits(self) -> None:
         for size in (NARROW, WIDE):
             self.page.set_viewport_size(size)
-            for button in self.root.locator("> .tabs button").all()[::-1]:
+            for button in self.root.locator("> .tabs [role=tab]").all()[::-1]:
                 button.dispatch_event("click")
                 assert self.find(".tab").inner_text().strip()
                 assert self.page.evaluate("document.documentElement.scrollWidth") <= size["width"], button.inner_text()

@@ -2,8 +2,8 @@
 
 import { changeLine, fieldLink } from "./details.js";
 import { element, fill, link, placeholder, reveal, soft } from "./dom.js";
-import { bisect, counted } from "./lists.js";
-import { pathText, valueAt, valueText } from "./values.js";
+import { bisect, counted, groupBy } from "./lists.js";
+import { clipped, pathText, valueAt, valueText } from "./values.js";
 
 /** @import { Panel } from "./inspector.js" */
 /** @import { Run } from "./run.js" */
@@ -56,11 +56,14 @@ export function mountWatch(bar, store) {
     const path = store.view.field?.path ?? pathOfKey;
     const { event } = store.view.selection;
     if (!path || !event) return;
-    const values = run.servers.flatMap((node) => {
+    const serversByValue = groupBy(run.servers, (node) => {
       const state = run.states.after(node, event.id);
-      if (valueAt(state, path.slice(0, 2)) === undefined) return [];
-      const value = element("code", {}, valueText(valueAt(state, path), 24));
-      return element("span", {}, fieldLink(store, node, path, node), " ", value);
+      if (valueAt(state, path.slice(0, 2)) === undefined) return undefined;
+      return path[0] === "memory" && run.isKilled(node, event) ? "down" : valueText(valueAt(state, path));
+    });
+    const values = [...serversByValue].map(([value, nodes]) => {
+      const names = nodes.flatMap((node) => [fieldLink(store, node, path, node), " "]);
+      return element("span", {}, names, element("code", { title: value }, clipped(value, 32)));
     });
     fill(bar, values.length > 0 && element("code.soft", {}, pathText(path)), values);
   });

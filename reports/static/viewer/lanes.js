@@ -10,7 +10,7 @@ import { groupBy } from "./lists.js";
 export const ROW_HEIGHT = 24;
 const MIDDLE = ROW_HEIGHT / 2;
 const NARROWEST = 18;
-const WIDEST = 36;
+const WIDEST = 40;
 const STATUS_KINDS = ["invoke", "complete", "start", "kill", "pause", "resume"];
 
 export class Lanes {
@@ -65,7 +65,7 @@ export class Lanes {
       return element(
         "div.lane-group",
         { style: `width:${lanes.length * this.#spacing}px` },
-        element("button", { click, title, "aria-expanded": isExpanded }, group),
+        (lanes.length > 1 || !isExpanded) && element("button", { click, title, "aria-expanded": isExpanded }, group),
         element("div", {}, names),
       );
     });

@@ -6,24 +6,29 @@ import { States } from "./states.js";
 
 /** @import { Location, RunData, TraceEvent } from "./types.js" */
 
-/** @param {string} encoded JSON, compressed with gzip, in base64. */
+/** @param {string} encoded The output of reports/viewer/packing.py. */
 export async function loadRun(encoded) {
   const binary = atob(encoded);
   const bytes = new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
   const stream = new Response(bytes).body?.pipeThrough(new DecompressionStream("gzip"));
-  return new Run(await new Response(stream).json());
+  const [data, columns] = await new Response(stream).json();
+  /** @type {any[]} */
+  const events = Array.from(columns.id ?? [], () => ({}));
+  for (const [name, values] of Object.entries(columns)) {
+    for (const [position, event] of events.entries()) event[name] = values[position] ?? undefined;
+  }
+  events.sort((a, b) => a.id - b.id);
+  for (const [index, event] of events.entries()) event.index = index;
+  return new Run(data, events);
 }
 
 export class Run {
-  /** @param {RunData} data */
-  constructor(data) {
+  /** @param {RunData} data @param {TraceEvent[]} events */
+  constructor(data, events) {
     this.data = data;
     this.trace = data.trace;
     this.clock = new Clock(data);
-    /** @type {TraceEvent[]} */
-    this.events = data.rows.map(([event, [place, label, detail, effect]], index) =>
-      Object.assign(event, { index, place, label, detail, effect }),
-    );
+    this.events = events;
     this.functions = data.trace.functions ?? [];
     this.servers = data.trace.nodes.filter((node) => node.kind === "server").map((node) => node.name);
     this.states = new States(this.events, data.trace.windows ?? []);
@@ -34,6 +39,7 @@ export class Run {
     this.rolesEnd = data.roles.reduce((latest, role) => Math.max(latest, role.end), 0);
     this.eventsByOperation = groupBy(this.events, (event) => event.operation);
     this.eventsByTime = groupBy(this.events, (event) => event.time);
+    this.killsAndStarts = events.filter((event) => event.kind === "kill" || event.kind === "start");
     this.effects = groupBy(this.events, (event) => event.cause);
     this.failure = this.event(data.trace.failure);
 
@@ -71,6 +77,11 @@ export class Run {
   roleAt(node, time) {
     const isCurrent = (/** @type {number} */ end) => time < end || (time === end && end === this.rolesEnd);
     return this.rolesByNode.get(node)?.findLast(({ start, end }) => start <= time && isCurrent(end));
+  }
+
+  /** @param {string} node @param {TraceEvent} event */
+  isKilled(node, event) {
+    return this.killsAndStarts.findLast((other) => other.node === node && other.id <= event.id)?.kind === "kill";
   }
 
   /**

@@ -11,6 +11,8 @@ import { children, hasFields, overlap, segmentText, valueText } from "./values.j
 
 /** An object with more fields is closed at first. */
 const FEW_FIELDS = 10;
+/** The recorder writes this for a second reference to an object. */
+const SHOWN_ELSEWHERE = "…";
 
 /** @param {Store} store @returns {Panel} */
 export function statePanel(store) {
@@ -50,7 +52,7 @@ export function statePanel(store) {
       section.append(element("h4", {}, toggle(node, isOpen), element("b", {}, node), tag, legend));
       if (!isOpen) return section;
       const { memory, disk } = run.states.after(node, event.id) ?? {};
-      if (isKilled(store, node, event))
+      if (run.isKilled(node, event))
         section.append(element("p.pending.unsure", {}, "Down. This was its memory before the kill."));
       if (event === run.failure) section.append(...pendingWork(store, node));
       section.append(...children(memory).flatMap(([segment, value]) => tree(node, ["memory", segment], value, 0)));
@@ -60,6 +62,7 @@ export function statePanel(store) {
 
     /** @param {string} node @param {Path} path @param {Value} value @param {number} depth @returns {HTMLElement[]} */
     function tree(node, path, value, depth) {
+      if (value === SHOWN_ELSEWHERE) return [];
       const branch = path.join("");
       const items = children(value);
       const isTouched = node === event.node && event.changes?.some((change) => overlap(change.path, path));
@@ -108,12 +111,8 @@ function pendingWork({ run }, node) {
   const final = run.trace.final_states?.find((state) => state.node === node);
   if (!final) return [];
   const { timers = ["none"], in_flight: messages = 0, tasks = [] } = final;
-  const summary = final.is_up ? `timers: ${timers.join(", ")}; ${counted(messages, "message")} in flight` : "down";
-  return [`At the end: ${summary}`, ...tasks].map((text) => element("p.pending", {}, soft(text)));
-}
-
-/** @param {Store} store @param {string} node @param {TraceEvent} event */
-function isKilled({ run }, node, event) {
-  const lives = run.events.filter((other) => other.node === node && (other.kind === "kill" || other.kind === "start"));
-  return lives.findLast((other) => other.id <= event.id)?.kind === "kill";
+  const summary = final.is_up
+    ? `Pending timers: ${timers.join(", ")}; ${counted(messages, "message")} in flight`
+    : "Down at the end of the run";
+  return [summary, ...tasks].map((text) => element("p.pending", {}, soft(text)));
 }

@@ -23,7 +23,7 @@ export function mountTabs(root, store) {
     const click = () => store.update({ tab: tab.dataset.tab });
     return element("button", { role: "tab", click }, tab.ariaLabel ?? "");
   });
-  fill(find(root, ".tabs"), buttons);
+  fill(find(root, ".tabs"), buttons, store.run.events.length > 0 && overviewToggle(find(root, ".overview")));
 
   store.subscribe(["tab"], () => {
     const name = store.view.tab;
@@ -40,6 +40,16 @@ export function mountTabs(root, store) {
   connectLinks(root, store);
   mountWatch(find(root, ".watch"), store);
   mountSelection(find(root, ".selection"), store);
+}
+
+/** @param {HTMLElement} overview */
+function overviewToggle(overview) {
+  const click = () => {
+    overview.hidden = !overview.hidden;
+    button.textContent = overview.hidden ? "Show overview" : "Hide overview";
+  };
+  const button = element("button.trailing", { click }, "Hide overview");
+  return button;
 }
 
 /** @param {HTMLElement} tab @param {Store} store */

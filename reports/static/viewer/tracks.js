@@ -13,11 +13,13 @@ const MOST_TRACKS = 6;
 
 /** @param {Run} run @returns {Track[]} */
 export function tracksOf(run) {
-  const faults = [...groupBy(run.data.faults, (fault) => fault.name)].map(([name, intervals]) => ({
-    name,
-    bars: intervals.map((fault) => ({ ...fault, style: "fault" })),
-  }));
-  const tracks = [...clientTracks(run), ...serverTracks(run), ...ownerTracks(run), ...faults, windowTrack(run)];
+  const tracks = [
+    ...clientTracks(run),
+    ...serverTracks(run),
+    ...ownerTracks(run),
+    ...faultTracks(run),
+    windowTrack(run),
+  ];
   return tracks.filter((track) => track.bars.length > 0);
 }
 
@@ -62,22 +64,35 @@ function serverTracks(run) {
   });
 }
 
+/** @param {Run} run @returns {Track[]} */
+function ownerTracks(run) {
+  return [...groupBy(run.trace.ownership ?? [], (span) => span.key)].flatMap(([key, spans]) => {
+    const bars = spans.map(({ group, start, end }) => ({ start, end, text: group, style: "owner" }));
+    return stacked(`owner of ${key}`, bars);
+  });
+}
+
+/** @param {Run} run @returns {Track[]} */
+function faultTracks(run) {
+  const bars = run.data.faults.map((fault) => ({ ...fault, style: "fault" }));
+  return stacked("faults", bars);
+}
+
 /**
- * Groups that own a key at the same time get separate tracks.
- * @param {Run} run
+ * Bars that overlap in time get separate tracks.
+ * @param {string} name
+ * @param {Bar[]} bars
  * @returns {Track[]}
  */
-function ownerTracks(run) {
-  /** @type {Track[]} */
+function stacked(name, bars) {
+  /** @type {Bar[][]} */
   const tracks = [];
-  for (const { key, group, start, end } of (run.trace.ownership ?? []).toSorted((a, b) => a.start - b.start)) {
-    const name = `owner of ${key}`;
-    const bar = { start, end, text: group, style: "owner" };
-    const free = tracks.find((track) => track.name === name && track.bars.every((other) => other.end <= start));
-    if (free) free.bars.push(bar);
-    else tracks.push({ name, bars: [bar] });
+  for (const bar of bars.toSorted((a, b) => a.start - b.start)) {
+    const free = tracks.find((track) => track[track.length - 1].end <= bar.start);
+    if (free) free.push(bar);
+    else tracks.push([bar]);
   }
-  return tracks;
+  return tracks.map((track, position) => ({ name: position === 0 ? name : "", bars: track }));
 }
 
 /** @param {Run} run @returns {Track} */
@@ -85,7 +100,7 @@ function windowTrack(run) {
   const windows = run.events.length < run.trace.total ? (run.trace.windows ?? []) : [];
   const bars = windows.flatMap(({ first, last }) => {
     const [start, end] = [run.event(first), run.event(last)];
-    return start && end ? { start: start.time, end: end.time, text: `events #${first}–${last}`, style: "window" } : [];
+    return start && end ? { start: start.time, end: end.time, text: `#${first}–${last}`, style: "window" } : [];
   });
   return { name: "full trace", bars };
 }

@@ -25,7 +25,8 @@ export type FileCall = {
   at?: Location;
 };
 
-export type RecordedEvent = {
+/** An event with its row. `index` is its position among the events that the report includes. */
+export type TraceEvent = {
   id: number;
   time: number;
   kind: string;
@@ -49,10 +50,6 @@ export type RecordedEvent = {
   details?: Record<string, string>;
   approximate_time?: boolean;
   key?: { reason: string; rank: number };
-};
-
-/** An event with its row. `index` is its position among the events that the report includes. */
-export type TraceEvent = RecordedEvent & {
   index: number;
   place: string;
   label: string;
@@ -89,7 +86,6 @@ export type Range = [start: number, end: number];
 
 export type RunData = {
   trace: Trace;
-  rows: [RecordedEvent, [place: string, label: string, detail: string, effect: string]][];
   span: Range;
   origin: number;
   time_labels: [number, string][] | null;

@@ -87,7 +87,7 @@ function contentText(value, room) {
 }
 
 /** @param {string} text @param {number} room */
-function clipped(text, room) {
+export function clipped(text, room) {
   const limit = Math.max(room, 24);
   return text.length > limit ? `${text.slice(0, limit)}…` : text;
 }
