@@ -16,6 +16,7 @@ from itertools import combinations, cycle, islice
 
 import click
 
+from splitbrain.bench.campaign.counting.symptom import Symptom
 from splitbrain.bench.campaign.running.job import Job
 from splitbrain.bench.campaign.running.loop import work_off
 from splitbrain.bench.campaign.running.pool import Pool
@@ -49,6 +50,12 @@ def failures(system: str, seeds: int, most: int, processes: int) -> list[Row]:
     return [row for rows in found.values() for row in sorted(rows, key=lambda row: row.seed)[:most]]
 
 
+def group(row: Row) -> Hashable:
+    """What a campaign groups the run by, apart from its planted bug."""
+    symptom = Symptom.of(row)
+    return symptom.origin, symptom.operation
+
+
 def right(rows: Sequence[Row], cause: Callable[[Row], Hashable]) -> float:
     """The share of pairs that are together if they are of one bug, and apart if they are of two."""
     causes = [cause(row) for row in rows]
@@ -59,7 +66,7 @@ def right(rows: Sequence[Row], cause: Callable[[Row], Hashable]) -> float:
 def among(rows: Sequence[Row], *, same: bool) -> float:
     """The share that is right among pairs of one bug, or of two."""
     pairs = [(one, other) for one, other in combinations(rows, 2) if (one.bug == other.bug) is same]
-    return statistics.mean((one.cause == other.cause) is same for one, other in pairs) if pairs else 1.0
+    return statistics.mean((group(one) == group(other)) is same for one, other in pairs) if pairs else 1.0
 
 
 @click.command()
@@ -77,7 +84,7 @@ def main(systems: Sequence[str], seeds: int, most: int, processes: int) -> None:
             continue
         rows = failures(system, seeds, most, processes)
         shares = (
-            right(rows, lambda row: row.cause),
+            right(rows, group),
             right(rows, lambda row: 0),
             right(rows, lambda row: (row.bug, row.seed)),
             among(rows, same=True),
