@@ -181,7 +181,7 @@ class EachKind(WarmUp):
         self._events.append(completion or update.op)
         if completion is None:
             return
-        again = completion.time + (0 if completion.outcome == "ok" else PAUSE)
+        again = completion.time + (0 if completion.outcome == "ok" else self._pause(completion.time))
         if self._script is not None:
             self._again = again
             try:
@@ -202,6 +202,9 @@ class EachKind(WarmUp):
         if self._serves_all and self._end is not None:
             return max(self._end, now + self._timeout)
         return now + self._timeout
+
+    def _pause(self, now: int) -> int:
+        return PAUSE
 
     def _first_write(self, context: Context) -> Step:
         """DONE once no write is open, and all clients were served or the time is over."""
@@ -280,6 +283,10 @@ class StoreWarmUp(EachKind):
 
     After a failure, each client sends each kind of request, so that one attempt shows all responses to be declared.
     """
+
+    def _pause(self, now: int) -> int:
+        """Backs off, so that a wrong declaration costs a few hundred requests instead of thousands."""
+        return min(max(PAUSE, now // 10), SECOND // 2)
 
     def _after_first_writes(self) -> Script:
         yield from super()._after_first_writes()
