@@ -129,9 +129,11 @@ def _label_and_detail(event: Event) -> tuple[str, str]:
         )  # Transactions interleave by connection.
         return f"{fate} {name}".strip(), f"{message_text(message)} {event.text}".strip()
     if event.kind == "file" and event.files:
-        return file_text(event.files[0]), f"{event.files[0].data} {event.text}".strip()
+        return file_text(event.files[0]) + ":" * bool(
+            event.files[0].data
+        ), f"{event.files[0].data} {event.text}".strip()
     if event.kind == "role":
-        return "role", _role_change(event)
+        return "role", _role_change(event) + " (polled)" * event.approximate_time
     if event.kind in ("timer", "log", "event", "crash"):
         return event.kind, event.text
     return event.text or event.kind, ""

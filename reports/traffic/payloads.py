@@ -22,8 +22,10 @@ def shown(data: bytes, limit: int, focus: int = 0) -> str:
     return f"{as_words(data[:head])} … {as_words(data[start : start + tail])}" + " …" * (start + tail < len(data))
 
 
-def as_integers(data: bytes, limit: int) -> str:
-    """The data as 32-bit integers, if most of them are small, as in a C struct. Otherwise, or if it is too long, "".
+def as_integers(data: bytes, limit: int, focus: int = 0) -> str:
+    """The data as 32-bit integers if most of them are small, as in a C struct; otherwise "".
+
+    If that takes more than `limit` characters, it shows the start, and the end or else the offset `focus`.
 
     >>> as_integers(struct.pack("<12i", 72, 3, -1, *[0] * 9), 100)
     'int32le 72 3 -1 0×9'
@@ -32,11 +34,15 @@ def as_integers(data: bytes, limit: int) -> str:
         return ""
     for order, name in (("<", "int32le"), (">", "int32be")):
         numbers = struct.unpack(f"{order}{len(data) // 4}i", data)
-        nonzero = [number for number in numbers if number]
-        if 2 * sum(abs(number) < 1 << 16 for number in nonzero) > len(nonzero):
-            runs = ((str(number), len(list(equal))) for number, equal in groupby(numbers))
-            text = " ".join(f"{word}×{count}" if count > 6 else " ".join([word] * count) for word, count in runs)
-            return f"{name} {text}" if len(text) <= limit else ""
+        sample = [number for number in numbers[:100] if number]
+        if 2 * sum(abs(number) < 1 << 16 for number in sample) <= len(sample):
+            continue
+        if len(numbers) <= 2 * limit and len(whole := _with_runs(numbers)) <= limit:
+            return f"{name} {whole}"
+        head, tail = limit // 15, limit // 30
+        start = max(head, len(numbers) - tail if focus // 4 < head else focus // 4 - tail // 2)
+        end = " …" if start + tail < len(numbers) else ""
+        return f"{name} {_with_runs(numbers[:head])} … {_with_runs(numbers[start : start + tail])}{end}"
     return ""
 
 
@@ -57,6 +63,11 @@ def is_text(data: bytes) -> bool:
     """Whether nine of ten of the first bytes are printable in ASCII."""
     first = data[:400]
     return len(first.translate(None, _TEXT)) * 10 <= len(first)
+
+
+def _with_runs(numbers: tuple[int, ...]) -> str:
+    runs = ((str(number), len(list(equal))) for number, equal in groupby(numbers))
+    return " ".join(f"{word}×{count}" if count > 6 else " ".join([word] * count) for word, count in runs)
 
 
 def _as_text(data: bytes) -> str:

@@ -206,7 +206,7 @@ def test_a_new_leader_comes_with_the_fault_that_deposed_the_old_one() -> None:
     run.fault("pause", "n1", 1000, 1400)
     for start in (2000, 3000, 4000):
         run.fault("kill", "n2", start, start + 100)
-    assert run.rows("role", *FAULTS)[:3] == ["pause n1", "resume n1", "role leader"]
+    assert run.rows("role", *FAULTS)[:3] == ["pause n1", "resume n1", "role leader (polled)"]
 
 
 def test_a_server_that_does_not_recover_is_quoted() -> None:

@@ -20,7 +20,7 @@ from .refs import Ref, Selected
 from .suspect_faults import elections, faults_and_failovers
 
 MOST_OPERATIONS: Final = 6
-MOST_EARLIER_FAULTS: Final = 8
+MOST_EARLIER_FAULTS: Final = 6
 
 
 def failure_events(observed: Observed, involved: Collection[InjectedFault] = ()) -> Selected:
@@ -157,7 +157,7 @@ def _required_faults(observed: Observed, until: int) -> Selected:
         if fault.family in KILLS and fault.place:
             yield from _calls_around(observed, fault, fault.place.server)
     if observed.is_minimal or observed.is_scripted:
-        key = Key("required fault", IMPORTANT) if observed.is_minimal else Key("earlier fault", RELEVANT)
+        key = Key("required fault", IMPORTANT) if observed.is_minimal else Key("earlier fault", CONTEXT)
         yield from ((fault.ref, key) for fault in faults[-MOST_EARLIER_FAULTS:])
 
 
