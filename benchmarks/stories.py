@@ -1,8 +1,8 @@
-"""Writes benchmarks/stories.md: ten planted bugs of ten systems, each as the story of a run that found it.
+"""Writes benchmarks/stories.md: ten planted bugs of ten systems, each with the key events of a run that found it.
 
     python benchmarks/stories.py
 
-Nothing in a story is written for it: it is what the report of that run says. (About a minute.)
+It takes about a minute.
 """
 
 import sys
@@ -15,7 +15,7 @@ from splitbrain.bench.allowance import Allowance
 from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.smallest import keep_smallest
-from splitbrain.reports.story.story import Story
+from splitbrain.reports.trace.table import story_text
 from splitbrain.reports.violation import violation_of
 
 sys.path.append(str(Path(__file__).parents[1] / "tests" / "helpers"))
@@ -25,11 +25,10 @@ from seed_search import first, seeds_and_workloads
 ROOT = Path(__file__).resolve().parents[1]
 STORIES = ROOT / "benchmarks/stories.md"
 
-INTRODUCTION = """# Ten bugs, and how they came about
+INTRODUCTION = """# Ten bugs and their key events
 
-Each was planted in a bundled system and found by a run. This is what the report of that run says, with a picture of the
-messages that took part. The bug itself stands at the end of each story: try to name it before.
-[The manual](../docs/how-to/failures.md#the-story) says what a story is.
+Each was planted in a bundled system, found by a run, and shrunk. These are the
+[key events](../docs/how-to/failures.md) of that run. The bug is named below each table.
 `python benchmarks/stories.py` writes this page.
 """
 
@@ -68,24 +67,8 @@ def story(name: str, directory: Path) -> Iterator[str]:
     assert told is not None, name
     yield f"## {tested.name}: {tested.summary}\n"
     yield f"**{violation.heading}**: {violation.title}.\n"
-    yield from (f"{number}. {sentence.text}." for number, sentence in enumerate(told.sentences, 1))
-    yield ""
-    yield from (f"{text}\n" for text in (told.turn, told.note) if text)
-    yield from picture(told)
+    yield from ("```text", *story_text(told, result.record.started_at), "```")
     yield f"\n<details><summary>The bug</summary>\n\n`{bug}`: {tested.bugs[bug].breaks}\n\n</details>\n"
-
-
-def picture(told: Story) -> Iterator[str]:
-    """The picture of the report, as a sequence diagram in Mermaid's notation."""
-    marks = sorted((mark for each in told.sentences for mark in each.marks if mark.node), key=lambda mark: mark.time)
-    yield "```mermaid"
-    yield "sequenceDiagram"
-    for node in sorted({node for mark in marks for node in (mark.sender, mark.node) if node}):
-        yield f"    participant {node}"
-    for mark in marks:
-        arrow = f"{mark.sender}{'--x' if mark.kind == 'lost' else '->>'}" if mark.sender else "Note over "
-        yield f"    {arrow}{mark.node}: {mark.label.replace(';', ',').replace('#', '')}"
-    yield "```"
 
 
 if __name__ == "__main__":

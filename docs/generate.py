@@ -160,11 +160,11 @@ def levels() -> str:
 
 
 def anomalies() -> str:
-    return _table(("name", "meaning"), [(name, meaning) for name, (meaning, _) in MEANINGS.items()])
+    return _table(("name", "meaning"), list(MEANINGS.items()))
 
 
 def transaction_anomalies() -> str:
-    return _table(("name", "meaning"), [(name, meaning) for name, (meaning, _) in OF_TRANSACTIONS.items()])
+    return _table(("name", "meaning"), list(OF_TRANSACTIONS.items()))
 
 
 PARTS: dict[str, Callable[[], str]] = {

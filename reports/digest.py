@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence, Set
 from typing import Final
 
 from .record import EXACT_REPLAY, RunRecord
-from .story.story import Story
+from .story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
 from .trace.schema import CONTEXT, ESSENTIAL
 from .trace.table import conclusion_lines, table_lines

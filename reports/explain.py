@@ -67,7 +67,7 @@ class OperationRow:
 class Explanation:
     """One piece of evidence in words: what is wrong, which operations show it, what the nemesis was doing.
 
-    `about` says what the name of the anomaly means, and its usual causes; "" where that is not known.
+    `about` says what the name of the anomaly means; "" where that is not known.
 
     `rows` are the operations of the evidence around the culprit; `omitted` earlier ones and `later` ones are not among
     them. `faults` is "" where nobody recorded the nemesis.

@@ -15,7 +15,7 @@ from .assertions import MAY_BE_LOST
 from .cause import alike
 from .origin import CRASH, LIVENESS, Origin
 from .record import Crash, Finding, RunRecord
-from .story.suspects import named_operations
+from .suspects import named_operations
 
 FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
 

@@ -1,12 +1,12 @@
 """The intervals in which faults were active, from the history."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from splitbrain.histories.event import NemesisEvent
-from splitbrain.nemesis.fault import BETWEEN_WRITES, NO_TARGET
+from splitbrain.nemesis.fault import NO_TARGET
 
 from .times import TimeFormat
 from .words import plain
@@ -15,37 +15,6 @@ LOST_CHANGES: Final = re.compile(r" \(unsynced changes of (.*) lost\)$")
 """The end of the detail of a kill at which files lost changes (nemesis/effects.py:lost_changes)."""
 DAMAGE: Final = re.compile(r" \(damaged (.*)\)$")
 """The end of the detail of the fault `corruption`."""
-
-_DONE: Final = {
-    "kill": "killed",
-    "pause": "paused",
-    "crash": "stopped for good",
-    "disk.loss": "killed with the loss of all data on disk",
-    "disk.reorder": "killed, and any of the unsynced writes may survive",
-    "disk.torn": "killed, and an unsynced write may be torn",
-    "corruption": "killed",
-    "deploy": "shut down for a deployment",
-    "members": "removed from the cluster",
-}
-"""For each family of faults, the words for a server that it hits."""
-
-_BEGINS: Final = {
-    "partition": "The network splits",
-    "messages.loss": "The network begins to lose messages",
-    "messages.duplicate": "The network begins to duplicate messages",
-    "messages.hold": "The network begins to hold messages back",
-    "messages.delay": "The network begins to delay messages",
-    "requests.delay": "The network is about to delay",
-    "requests.loss": "The network is about to lose",
-    "links.hold": "Links begin to hold their data back",
-    "clock.drift": "Clocks begin to drift",
-    "clock.jump": "Clocks jump",
-    "clients.timeout": "Clients begin to give up early",
-    "old-messages": "The network begins to repeat old messages",
-    "patient-clients": "Clients begin to wait for each answer",
-    "idle": "Time is skipped on all servers",
-    "admin": "An administrative operation begins",
-}
 
 
 @dataclass(frozen=True)
@@ -101,39 +70,6 @@ def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
     times = clock.between(min(each.start for each in faults), max(stops) if len(stops) == len(faults) else None)
     targets = plain(" ".join(sorted({name for each in faults for name in each.targets})), 60)
     return f"{plain(faults[0].family)}{targets and f' on {targets}'}, {len(faults)} times ({times})"
-
-
-def fault_sentence(
-    family: str, targets: str, *, roles: Mapping[str, str] | None = None, place: str = "", losses: str | None = None
-) -> str:
-    """A fault as a sentence, such as `The network splits: s1 | s2 s3`.
-
-    Stopped servers get their `roles`, and the `place` in their work. `losses` replaces the files that `targets` names.
-    """
-    if targets.startswith(NO_TARGET):
-        return f"The fault {plain(family)} finds {NO_TARGET}"
-    if lost := LOST_CHANGES.search(targets):
-        killed = fault_sentence(family, targets[: lost.start()], roles=roles, place=place)
-        are_many = " " in targets[: lost.start()].partition(f" {BETWEEN_WRITES}")[0]
-        disks, files = "their disks lose" if are_many else "the disk loses", losses or plain(lost[1], 240)
-        return killed if losses == "" else f"{killed}, and {disks} unsynced changes of {files}"
-    if damage := DAMAGE.search(targets):
-        killed = fault_sentence(family, targets[: damage.start()], roles=roles, place=place)
-        return f"{killed}, and a file is damaged: {plain(damage[1], 240)}"
-    servers, between, writes = targets.partition(f" {BETWEEN_WRITES}")
-    if (family in _DONE or family == "power") and re.fullmatch(r"\w[\w ./-]*", servers):
-        *most, last = (f"{name} ({roles[name]})" if roles and name in roles else name for name in servers.split())
-        one, many = (
-            ("loses power", "lose power") if family == "power" else (f"is {_DONE[family]}", f"are {_DONE[family]}")
-        )
-        stopped = f"{', '.join(most)} and {last} {many}" if most else f"{last} {one}"
-        return f"{stopped}{between}{plain(writes)} {place}".rstrip()
-    if family == "stall":
-        return f"A thread of {plain(targets)} stands {place}".rstrip()
-    if family == "admin":
-        targets = re.sub(r": (ok|fail|info)$", "", targets)  # The outcome comes later.
-    begins = _BEGINS.get(family, f"The fault {plain(family)} begins")
-    return f"{begins}: {plain(targets)}" if targets.strip() else begins
 
 
 def _ends(start: NemesisEvent, stop: NemesisEvent) -> bool:

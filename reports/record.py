@@ -10,7 +10,7 @@ from splitbrain.nemesis.fault import Effect
 
 from .assertions import Assertion
 from .origin import Origin
-from .story.story import Story
+from .story import Story
 from .tested import Tested
 
 Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]

@@ -16,15 +16,18 @@ from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.labels import NO_LABELS, Labels
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.support.units import MILLISECOND
 
 from .faults import Span, active
 from .server_record import ServerRecord
-from .story.roles import leading_role
 from .times import TimeFormat
 from .words import answer, clipped, keyed_request, label
 
 WIDTH, LEFT, RIGHT, ROW = 1200, 150, 50, 24
 """Pixels: of the picture, of its margins, and of a row."""
+
+ROLE_LAG: Final = 500 * MILLISECOND
+"""Real servers are asked for their roles a few times a second, so a change of role may be noticed this much later."""
 
 MOST_ROWS: Final = 24
 """If a history has more processes than this, they share rows."""
@@ -153,7 +156,7 @@ def _backdrop(
     during = active(faults, axis.first, axis.last)
     for pause in (each for each in during if each.family == "pause"):
         for name in (name for name in pause.targets if servers and name in servers.names):
-            css_class = "paused leads" if leading_role(servers, name, pause.start) else "paused"
+            css_class = "paused leads" if _leading_role(servers, name, pause.start) else "paused"
             yield name, css_class, pause.start, pause.stop
     for fault in during:
         yield fault.family, "fault", fault.start, fault.stop
@@ -242,3 +245,13 @@ def _cycle(axis: Axis, evidence: Evidence, proof: Sequence[tuple[Operation, int]
         if each.index in places:
             x, y = places[each.index]
             yield f'<circle cx="{x}" cy="{y}" r="11"/><text class="name" x="{x}" y="{y + 4}">T{number}</text>'
+
+
+def _leading_role(servers: ServerRecord | None, server: str, time: int) -> str:
+    """The role, such as `leader`, with which a server led when a fault began at this time; "" if it did not lead.
+
+    In real time, the server is stopped a little before the fault is recorded.
+    """
+    own = [each for each in (servers.roles if servers else ()) if each.server == server and each.start < time]
+    last = max(own, key=lambda each: each.start, default=None)
+    return last.role if last and last.role in PRIMARY_ROLES and last.end > time - ROLE_LAG else ""

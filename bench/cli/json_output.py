@@ -14,7 +14,7 @@ import click
 import msgspec
 
 from splitbrain.reports.event_files import as_json
-from splitbrain.reports.story.story import Event, Story
+from splitbrain.reports.story import Event, Story
 from splitbrain.reports.words import printable_json
 from splitbrain.support.units import SECOND
 

@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from splitbrain.histories.history import History
 from splitbrain.reports.server_record import RoleSpan, ServerRecord, role_spans
-from splitbrain.reports.story.contacts import Contacts
-from splitbrain.reports.story.transfer import Transfer
 from splitbrain.reports.trace.steps import HANDLED, Step
+from splitbrain.reports.traffic.contacts import Contacts
+from splitbrain.reports.traffic.transfer import Transfer
 
 
 def servers_of(

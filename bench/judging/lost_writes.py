@@ -12,8 +12,7 @@ from splitbrain.nemesis.family import KILLS, STORAGE
 from splitbrain.reports.failure import LOST, STALE, UNDECIDED
 from splitbrain.reports.faults import active, spans
 from splitbrain.reports.implied_values import refused, shown
-from splitbrain.reports.story.event_sentences import written
-from splitbrain.reports.story.values import mentions
+from splitbrain.reports.operation_values import mentions, written
 from splitbrain.systems.database import READS
 
 from .stages import Verdicts

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import Final
 
-from splitbrain.reports.story.state_changes import describe
+from splitbrain.reports.trace.values import encode, text
 from splitbrain.reports.words import clipped, encodable
 from splitbrain.support.tracebacks import file_of, own_frames
 
@@ -45,7 +45,7 @@ def _values(frame: FrameType, line: int) -> Iterator[str]:
             name, value = f"{name}.{attribute}", inner
         if _is_data(value):
             size = f" ({len(value)} elements)" if isinstance(value, list | tuple) and len(value) > 1 else ""
-            yield f"{name} = {clipped(describe(value), 50)}{size}"
+            yield f"{name} = {text(encode(value, depth=4), 50)}{size}"
 
 
 def _attribute(value: object, name: str) -> object:

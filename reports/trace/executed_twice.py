@@ -12,8 +12,7 @@ from msgspec import UNSET
 from splitbrain.histories.operation import Operation, Value
 
 from ..implied_values import WRITERS
-from ..story.event_sentences import ASKS, written
-from ..story.values import occurrences
+from ..operation_values import QUERIES, occurrences, written
 from ..words import name
 from .index import Index
 from .schema import Change, Event, Json
@@ -26,7 +25,7 @@ MOST: Final = 200
 
 def executed_twice(index: Index, operations: Sequence[Operation], last: Event) -> Iterator[tuple[int, Event, Event]]:
     """Each such operation up to the event `last`, latest first, with the events of its first and second execution."""
-    writes = [each for each in operations if each.f not in ASKS and each.invoked <= last.time]
+    writes = [each for each in operations if each.f not in QUERIES and each.invoked <= last.time]
     for operation in reversed(writes[-MOST:]):
         requests = [each for each in index.requests(operation.index) if each.kind == "deliver" and each.id <= last.id]
         contents = {repr((each.message.fields, each.message.data)) for each in requests if each.message}

@@ -8,9 +8,9 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..failure import failure_of
 from ..judged_run import JudgedRun
+from ..operation_values import written
 from ..record import Crash, Finding
-from ..story.event_sentences import written
-from ..story.suspects import one_key_of
+from ..suspects import one_key_of
 from ..violation import HANDOUT
 from ..words import name
 from .values import encode, words_in

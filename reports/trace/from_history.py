@@ -1,7 +1,7 @@
 """The trace of a run whose messages are unknown: its operations, faults, roles and log lines."""
 
 from ..judged_run import JudgedRun
-from ..story.story import Story
+from ..story import Story
 from .external.builder import Highlights, TraceBuilder
 from .external.faults import injected_faults
 from .external.key_events import failure_events

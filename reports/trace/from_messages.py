@@ -13,6 +13,7 @@ from splitbrain.histories.operation import Value
 from ..judged_run import JudgedRun
 from ..words import name
 from .history_events import completion_event, crash_event, invocation_event, nemesis_event
+from .index import with_handlers
 from .schema import FORMAT, Event, Message, Node, Send, Trace, Window
 from .values import encode
 
@@ -41,7 +42,7 @@ def trace_of_messages(messages: Sequence[Mapping[str, Any]], run: JudgedRun, key
     return Trace(
         format=FORMAT,
         nodes=tuple(Node(node, "client" if node in clients else "server") for node in names),
-        events=tuple(_with_messages(kept, messages, keys)),
+        events=tuple(with_handlers(_with_messages(kept, messages, keys))),
         total=len(ordered),
         origin=run.record.started_at,
         windows=(Window(inside[0], inside[-1]),),
@@ -59,7 +60,10 @@ def _history_events(messages: Sequence[Mapping[str, Any]], run: JudgedRun) -> It
         if operation.completed is not None:
             response = responses.get((client, operation.completed), -1)
             yield (operation.completed, response, 3), completion_event(operation, client)
-    others = [nemesis_event(event) for event in run.history.nemesis if event.what != "crash"]
+    # The history is written before it is known which files a kill has damaged.
+    details: dict[int | None, str] = {effect.unit: effect.detail for effect in run.record.effects}
+    faults = (event for event in run.history.nemesis if event.what != "crash")
+    others = [nemesis_event(replace(event, detail=details.get(event.unit, event.detail))) for event in faults]
     others += map(crash_event, run.record.crashes)
     for line in run.servers.logs if run.servers else ():
         others.append(Event(id=0, time=line.time, kind="log", node=line.server, text=line.text, approximate_time=True))

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from ..record import Finding
 from ..server_record import Entry
-from ..story.story import Story, Trail
+from ..story import Story, Trail
 from .external.applications import check_highlights
 from .external.builder import Highlights, TraceBuilder
 from .external.key_events import failure_events

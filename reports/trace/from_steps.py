@@ -16,9 +16,11 @@ from splitbrain.histories.event import Invocation
 from splitbrain.systems.services.segments import Datagram, Segment
 
 from ..judged_run import JudgedRun
-from ..words import encodable, show
+from ..traffic.transfer import LATE
+from ..words import duration, encodable, show
 from . import steps
 from .history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
+from .index import with_handlers
 from .schema import COMPLETES, FORMAT, UNCAUGHT, Change, Event, FileCall, Message, Node, Send, Trace, Window
 from .sources import Sources
 from .steps import ABSENT, HANDLED, FileWrite, Observed, Step
@@ -60,7 +62,8 @@ class _Builder:
 
     def trace(self) -> Trace:
         inserted = [replace(event, id=position + n) for n, (position, event) in enumerate(self._inserted)]
-        events = tuple(_with_faults(sorted([*self._step_events(), *inserted], key=attrgetter("id"))))
+        merged = sorted([*self._step_events(), *inserted], key=attrgetter("id"))
+        events = tuple(with_handlers(_with_faults(merged)))
         is_grouped = len(set(self._groups.values())) > 1
         servers = (Node(name, "server", group if is_grouped else "") for name, group in self._groups.items())
         clients = dict.fromkeys(step.node for step in self._steps if step.node not in self._groups)
@@ -89,6 +92,9 @@ class _Builder:
         record, positions = self._run.record, self._observed.positions
         for finding in record.findings:
             yield positions.get(("invariant", finding.monitor), self._after(finding.time)), finding_event(finding)
+        for step in self._steps:
+            for line in step.logged:
+                yield step.position + 1, Event(id=0, time=step.time, kind="log", node=step.node, text=encodable(line))
         for crash in record.crashes:
             yield self._after(crash.time), crash_event(crash)
         if record.liveness.promised and not record.liveness.met:
@@ -171,6 +177,8 @@ class _Builder:
                 return completion_event(operation, step.node).text
             case "complete":
                 return f"operation ends: {subject[1]}"
+            case "deliver" if step.time - step.sent >= LATE:
+                return f"(sent {duration(step.time - step.sent)} earlier)"
             case "timer":
                 return str(subject)
             case "start":

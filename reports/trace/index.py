@@ -2,9 +2,11 @@
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
 from typing import Final
+
+from msgspec.structs import replace
 
 from .schema import Event, Trace
 from .steps import HANDLED
@@ -61,3 +63,16 @@ class Index:
 def has_content(event: Event) -> bool:
     """Whether the event has a message that a program sent. A simulated kernel also sends TCP segments without data."""
     return event.message is not None and bool(event.message.data or not event.message.connection)
+
+
+def with_handlers(events: Iterable[Event]) -> Iterator[Event]:
+    """The cause of a completion, a violation, a crash or a log line is what its node has handled at that instant."""
+    handled: dict[str, Event] = {}
+    for event in events:
+        if event.kind in HANDLED:
+            handled[event.node] = event
+        handler = handled.get(event.node) if event.kind in ("complete", "violation", "crash", "log") else None
+        is_timeout = (
+            event.kind == "complete" and handler is not None and handler.kind == "timer" and event.position is None
+        )
+        yield replace(event, cause=handler.id) if handler and handler.time == event.time and not is_timeout else event

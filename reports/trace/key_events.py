@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 
+from ..operation_values import written
 from ..record import Crash
-from ..story.event_sentences import written
 from .focus import Focus
 from .index import Index, has_content
 from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, UNCAUGHT, Change, Conclusions, Event, Key, Trace

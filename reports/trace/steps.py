@@ -95,6 +95,7 @@ class Step(Struct, frozen=True):
     """The file operations that a service made in this step, or lost in this kill."""
     syncs: tuple[FileWrite, ...] = ()
     """The file operations for which the service asked for a sync in this step."""
+    logged: tuple[str, ...] = ()
     calls: tuple[Call, ...] = ()
     errors: tuple[str, ...] = ()
     """The exceptions that arose in the system's own code, caught or not, each with its line."""

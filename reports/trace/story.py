@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec import UNSET
 
-from ..story import story as stored
+from .. import story as stored
 from ..words import clipped
 from .rows import ordered_changes, row_of
 from .schema import CONTEXT, Change, Event, FileCall, Json, Message, Trace

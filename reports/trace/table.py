@@ -7,7 +7,7 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND
 
-from ..story.story import Sentence, Story
+from ..story import Sentence, Story
 from ..summary import Line
 from ..words import clipped, printable
 from .rows import Row

@@ -27,22 +27,30 @@ _LARGEST_EXACT: Final = 2**53
 _ESCAPE_OR_WORD: Final = re.compile(r"\\+[nrt]|(\w+)")
 
 
-def encode(value: Any) -> Json:
-    """The value as JSON."""
+def encode(value: Any, depth: int = 50) -> Json:
+    """The value as JSON, down to a depth."""
     kind = type(value)
     if value is None or kind is bool or (kind in (int, float) and abs(value) < _LARGEST_EXACT):
         return value
     if kind is str:
         return value if value.isascii() else encodable(value)
+    if not depth:
+        return {"$raw": "…"}
     if isinstance(value, msgspec.Struct):
-        return {"$": kind.__name__} | {f".{name}": encode(getattr(value, name)) for name in value.__struct_fields__}
+        return {"$": kind.__name__} | {
+            f".{name}": encode(getattr(value, name), depth - 1) for name in value.__struct_fields__
+        }
     if isinstance(value, tuple | list):
         names = getattr(value, "_fields", ())
-        return encode(dict(zip(names, value, strict=True))) if names else [encode(item) for item in value]
+        return (
+            encode(dict(zip(names, value, strict=True)), depth)
+            if names
+            else [encode(item, depth - 1) for item in value]
+        )
     if isinstance(value, Mapping):
-        return {segment(key): encode(item) for key, item in value.items()}
+        return {segment(key): encode(item, depth - 1) for key, item in value.items()}
     if isinstance(value, set | frozenset):
-        return {"$set": [encode(item) for item in sorted(value, key=repr)]}
+        return {"$set": [encode(item, depth - 1) for item in sorted(value, key=repr)]}
     return {"$raw": value.name if isinstance(value, Enum) else encodable(without_addresses(repr(value)))}
 
 

@@ -4,11 +4,10 @@ from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ..story.event_sentences import LATE
-from ..story.transfer import Transfer
 from .observations import Traffic
 from .protocols.conversation import Conversation
 from .protocols.messages import Reply, Request
+from .transfer import LATE, Transfer
 
 
 @dataclass(eq=False)

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from ..story.transfer import Transfer
+from .transfer import Transfer
 
 
 class FileCall(Struct, frozen=True, gc=False):

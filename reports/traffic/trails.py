@@ -9,13 +9,13 @@ from typing import Final, NamedTuple, TypeAlias, TypeVar
 
 from splitbrain.histories.operation import Operation, Value
 
-from ..story.event_sentences import written
-from ..story.story import Trail
-from ..story.transfer import Transfer
+from ..operation_values import written
+from ..story import Trail
 from ..trace.table import milliseconds
 from ..words import keyed_request, plain, show
 from .observations import FileCall, Traffic
 from .payloads import around
+from .transfer import Transfer
 
 T = TypeVar("T", Transfer, FileCall)
 _Found: TypeAlias = dict[Transfer, re.Match[bytes]]

@@ -10,12 +10,12 @@ from functools import cached_property
 
 from splitbrain.histories.operation import Operation
 
-from ..story.event_sentences import written
-from ..story.transfer import Transfer
+from ..operation_values import written
 from ..words import plain, show
 from .observations import FileCall, Traffic
 from .payloads import is_text
 from .trails import Way
+from .transfer import Transfer
 
 
 @dataclass(frozen=True)

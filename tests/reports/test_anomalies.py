@@ -26,9 +26,9 @@ def test_every_name_that_engines_and_models_give_has_a_meaning() -> None:
 
 @pytest.mark.parametrize("name", MEANINGS)
 def test_the_manual_says_the_same(name: str) -> None:
-    meaning, causes = MEANINGS[name]
+    meaning = MEANINGS[name]
     assert f"| {name} | {meaning} |" in (ROOT / "docs/reference/models.md").read_text()
-    assert causes[1:] in about(name)
+    assert about(name) == meaning
 
 
 def test_names_of_somebody_elses_model_are_left_alone() -> None:
@@ -37,9 +37,9 @@ def test_names_of_somebody_elses_model_are_left_alone() -> None:
 
 def test_the_manual_says_the_same_of_transactions() -> None:
     text = (ROOT / "docs/reference/models.md").read_text()
-    for name, (meaning, causes) in OF_TRANSACTIONS.items():
+    for name, meaning in OF_TRANSACTIONS.items():
         assert f"| {name} | {meaning} |" in text
-        assert causes[1:] in about(name)
+        assert about(name) == meaning
     for level, promise in LEVELS.items():
         assert f"| `{level}` | {promise} |" in text
     names = {*NAMES.values(), *re.findall(r'"(G[\w-]+|PMP|cyclic versions|no order)', inspect.getsource(anomalies))}

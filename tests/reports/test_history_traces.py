@@ -14,13 +14,13 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.page import render
 from splitbrain.reports.server_record import Entry, RoleSpan, ServerRecord
-from splitbrain.reports.story.contacts import Contacts
-from splitbrain.reports.story.transfer import Transfer
 from splitbrain.reports.trace.external.faults import injected_faults
 from splitbrain.reports.trace.external.observed import Observed
 from splitbrain.reports.trace.from_history import trace_of_history
 from splitbrain.reports.trace.from_programs import trace_of_programs
 from splitbrain.reports.trace.schema import Trace
+from splitbrain.reports.traffic.contacts import Contacts
+from splitbrain.reports.traffic.transfer import Transfer
 
 UNSERVED = {"promised": True, "met": False, "sentence": "", "since": 10 * MS}
 

@@ -12,7 +12,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import Liveness, RunRecord
-from splitbrain.reports.story.suspects import one_key_of
+from splitbrain.reports.suspects import one_key_of
 from splitbrain.reports.trace.focus import focus_of
 from splitbrain.reports.trace.from_messages import trace_of_messages
 from splitbrain.reports.trace.index import Index

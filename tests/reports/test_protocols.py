@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.reports.story.transfer import Transfer
 from splitbrain.reports.traffic.accesses import accesses_of
 from splitbrain.reports.traffic.exchanges import Exchange, exchanges_of
 from splitbrain.reports.traffic.observations import Traffic
+from splitbrain.reports.traffic.transfer import Transfer
 from splitbrain.reports.traffic.wording import reply_text, request_text
 
 Piece = tuple[int, bool, bytes]

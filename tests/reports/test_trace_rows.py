@@ -7,7 +7,7 @@ from msgspec import UNSET, Struct, json
 
 from splitbrain.bench.worlds.simulated.changes import changed, frozen
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.story.story import Sentence, Story
+from splitbrain.reports.story import Sentence, Story
 from splitbrain.reports.trace.fault_fields import faults_field
 from splitbrain.reports.trace.rows import Row, change_text, row_of
 from splitbrain.reports.trace.schema import Change, Event, Message

@@ -6,10 +6,10 @@ from random import Random
 import pytest
 from samples.handmade import MS, build
 
-from splitbrain.reports.story.transfer import Transfer
 from splitbrain.reports.traffic.observations import FileCall, Traffic
 from splitbrain.reports.traffic.payloads import as_integers, shown
 from splitbrain.reports.traffic.trails import Follower
+from splitbrain.reports.traffic.transfer import Transfer
 
 
 def sent(src: str, dst: str, time: int, data: bytes, takes: int = 0) -> Transfer:

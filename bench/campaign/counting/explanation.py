@@ -6,7 +6,7 @@ from pathlib import Path
 
 from splitbrain.nemesis.family import Family
 from splitbrain.reports.record import Finding, Size
-from splitbrain.reports.story.story import Event, Story
+from splitbrain.reports.story import Event, Story
 
 from ...directories.directory import Results, read_results
 from ...directories.names import REPORT, SMALLEST
@@ -85,16 +85,6 @@ class Explanation:
         """The files and functions that ran in that handler, without the numbers of their lines."""
         last = self._last_event()
         return re.sub(r" \d+(?:-\d+)?", "", last.code) if last else ""
-
-    @property
-    def suspects(self) -> list[Event]:
-        """The events whose code is to be read first: those that the story tells or marks, exceptions first."""
-        story = self.story
-        if story is None:
-            return []
-        positions = {*story.look_at, *(each.position for each in story.sentences)}
-        events = (event for event in story.events if event.position in positions and event.code)
-        return sorted(events, key=lambda event: event.position not in story.raised)
 
     def _last_event(self) -> Event | None:
         story = self.story

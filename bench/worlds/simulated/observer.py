@@ -48,6 +48,7 @@ class Observation(msgspec.Struct, frozen=True, gc=False):
     syncs: tuple[FileWrite, ...] = ()
     files: tuple[FileWrite, ...] = ()
     output_lines: tuple[str, ...] = ()
+    logged: tuple[str, ...] = ()
     code: Followed = Followed()
 
 
@@ -77,6 +78,7 @@ class ObservedSimulator(Simulator):
         """For each program, the file operations that were observed, by the keys of its storage."""
         self._histories: defaultdict[str, FileHistory] = defaultdict(FileHistory)
         self._write_lines: defaultdict[str, WriteLines] = defaultdict(WriteLines)
+        self._logged: defaultdict[str, int] = defaultdict(int)
         self._begun: dict[str, int] = {}
         """The positions of events whose handlers go on after they have let something go, by node."""
 
@@ -199,6 +201,8 @@ class ObservedSimulator(Simulator):
         before, is_watching = self.observations.get(position, NOTHING), self._is_watching()
         files = self._new_files(host) if is_watching else ()
         changes = self._changes(host, has_new_files=bool(files)) if is_watching else ()
+        logged = host.lines[self._logged[host.name] :] if is_watching else []
+        self._logged[host.name] = len(host.lines)
         has_synced = host.mark is not None and self._programs is None
         self.observations[position] = Observation(
             role,
@@ -209,6 +213,7 @@ class ObservedSimulator(Simulator):
             before.syncs + tuple(self._synced_files(host)),
             before.files + files,
             before.output_lines + self._write_lines[host.name].take_outputs(len(host.outputs)),
+            before.logged + tuple(line.partition(" ")[2] for line in logged),  # without their times
         )
 
     def _changes(self, host: Host, *, has_new_files: bool) -> tuple[Change, ...]:
@@ -320,6 +325,7 @@ def _steps_of(records: Sequence[Record], observations: Mapping[int, Observation]
                 errors=seen.code.errors,
                 uncaught=seen.code.uncaught,
                 files=seen.files,
+                logged=seen.logged,
             )
         )
     return tuple(steps)

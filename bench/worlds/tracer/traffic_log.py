@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from splitbrain.reports.story.transfer import Transfer
+from splitbrain.reports.traffic.transfer import Transfer
 
 from .capture import PacketCapture
 from .simulation import Simulation

@@ -10,8 +10,8 @@ from splitbrain.histories.event import NemesisEvent
 from ...clients import client_names
 from ...record import Crash, Finding
 from ...server_record import Entry, LogLine, RoleSpan
-from ...story.transfer import Transfer
 from ...traffic.observations import FileCall
+from ...traffic.transfer import Transfer
 from ...violation import Violation
 from ...words import NO_CONNECTION, clipped, encodable, printable
 from ..history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event

@@ -7,9 +7,9 @@ from itertools import chain, islice, zip_longest
 from typing import Final
 
 from ...server_record import LONGEST_EXCERPT, LogLine
-from ...story.transfer import Transfer
 from ...traffic.observations import FileCall
 from ...traffic.payloads import shape
+from ...traffic.transfer import Transfer
 from .logs import pattern_of
 from .observed import Observed
 

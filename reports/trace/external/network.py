@@ -7,11 +7,10 @@ from functools import cached_property
 from typing import Final
 
 from ...faults import Span
-from ...story.event_sentences import LATE
-from ...story.transfer import Transfer
 from ...traffic.exchanges import Exchange, exchanges_of
 from ...traffic.observations import FileCall, Traffic
 from ...traffic.payloads import as_integers, shown
+from ...traffic.transfer import LATE, Transfer
 from ...traffic.wording import reply_text, request_text
 from ...words import clipped, duration, printable
 from .. import schema

@@ -11,9 +11,9 @@ from ...failure import Failure, failure_of
 from ...judged_run import JudgedRun
 from ...record import Crash, Finding
 from ...server_record import RoleSpan, ServerRecord
-from ...story.contacts import Contacts
-from ...story.transfer import Transfer
+from ...traffic.contacts import Contacts
 from ...traffic.observations import Traffic
+from ...traffic.transfer import Transfer
 from . import refs
 from .faults import FaultEnd, InjectedFault, fault_ends
 from .network import Network

@@ -6,8 +6,8 @@ from typing import Literal, NamedTuple, TypeAlias
 from splitbrain.histories.operation import Operation
 
 from ...server_record import LogLine, RoleSpan
-from ...story.transfer import Transfer
 from ...traffic.observations import FileCall
+from ...traffic.transfer import Transfer
 from ..schema import Key
 
 Stage = Literal[

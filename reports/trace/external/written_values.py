@@ -9,10 +9,10 @@ from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import KILLS
 
 from ...faults import active
-from ...story.event_sentences import LATE, denied, written
-from ...story.story import Trail
-from ...story.values import mentions
+from ...operation_values import denied, mentions, written
+from ...story import Trail
 from ...traffic.trails import Follower, Sighting
+from ...traffic.transfer import LATE
 from ...traffic.whereabouts import Whereabouts
 from ...words import plain
 from ..schema import CONTEXT, IMPORTANT, RELEVANT, Field, Key

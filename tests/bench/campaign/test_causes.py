@@ -25,7 +25,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.directories.directory import Results
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.record import Finding, Liveness, RunRecord, Size
-from splitbrain.reports.story.story import Event, Story
+from splitbrain.reports.story import Event, Story
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.violation import Violation
 

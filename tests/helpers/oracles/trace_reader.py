@@ -35,6 +35,9 @@ def assert_recorded(result):
     for event in trace["events"]:
         if "position" in event:
             _assert_is_line(event, json.loads(lines[event["position"]]), events)
+        elif event["kind"] == "log":
+            log = result.directory / "nodes" / f"{event['node']}.log"
+            assert f"{event['time'] / 1e9:.6f} {event['text']}".splitlines()[0] in log.read_text()
         else:
             identity = event["kind"], event["time"], event.get("fault", event.get("operation", event.get("node")))
             others[identity] -= 1

@@ -13,8 +13,8 @@ from splitbrain.histories.event import Completion, Invocation, NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.reports.server_record import ServerRecord
-from splitbrain.reports.story.transfer import Transfer
 from splitbrain.reports.trace.rows import row_of
+from splitbrain.reports.traffic.transfer import Transfer
 
 from .handmade import MS, judge, record
 

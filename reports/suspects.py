@@ -1,4 +1,4 @@
-"""Chooses the operations of a story: those of the evidence, or those that a checker without evidence names."""
+"""The operations that a checker without evidence names, and the one key on which transactions conflict."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -12,20 +12,11 @@ from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from ..implied_values import READS
-from .event_sentences import written
-from .values import occurrences
-
-MOST: Final = 20
-"""How many appends are looked at beside those of the evidence."""
+from .implied_values import READS
+from .operation_values import written
 
 TRIED: Final = 5
 """How many findings of a checker are looked at."""
-
-
-def proven(verdicts: Sequence[Verdict], history: History) -> Iterator[Evidence]:
-    """The evidence of the verdicts."""
-    return (_complete(_narrowed(evidence), history) for verdict in verdicts for evidence in verdict.evidence)
 
 
 def named_operations(verdicts: Sequence[Verdict], history: History) -> Iterator[Evidence]:
@@ -83,16 +74,6 @@ def _parts(operation: Operation, value: object) -> Iterator[Operation]:
         yield from (replace(operation, f="read", key=key, input=None, output=it) for key, it in reads[:1])
 
 
-def _narrowed(evidence: Evidence) -> Evidence:
-    """The evidence as if only one key had been asked for, where an operation on one key of many is wrong."""
-    culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
-    if culprit is None or culprit.f != "multi_get" or not isinstance(culprit.input, tuple) or len(culprit.input) != 1:
-        return evidence
-    key = culprit.input[0]
-    operations = [part for each in evidence.operations if (part := _on(each, key)) is not None]
-    return replace_data(evidence, operations=tuple(operations), key=key)
-
-
 def one_key_of(evidence: Evidence) -> Evidence | None:
     """The evidence as if transactions of the steps `r`, `w` and `append` had only used the key whose read is wrong.
 
@@ -133,32 +114,6 @@ def _write(transaction: Operation, key: Value) -> Operation | None:
 def _steps(transaction: Value) -> list[tuple[Value, Value, Value]]:
     steps = transaction if isinstance(transaction, tuple) else ()
     return [(step[0], step[1], step[2]) for step in steps if isinstance(step, tuple) and len(step) == 3]
-
-
-def _on(operation: Operation, key: Value) -> Operation | None:
-    """What an operation on several keys does with one of them; None if nothing that is known by its input."""
-    pairs = operation.input if isinstance(operation.input, tuple) else ()
-    if operation.f == "multi_get" and key in pairs and isinstance(operation.output, tuple):
-        return replace(operation, f="read", key=key, input=None, output=operation.output[pairs.index(key)])
-    if operation.f == "multi_put":
-        written_to = (pair[1] for pair in pairs if isinstance(pair, tuple) and pair[0] == key)
-        return next((replace(operation, f="write", key=key, input=it) for it in written_to), None)
-    return operation if operation.f == "swap" and key in pairs else None
-
-
-def _complete(evidence: Evidence, history: History) -> Evidence:
-    """The evidence with the appends that its culprit shows, though they need not be there to prove anything."""
-    culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
-    if culprit is None or not isinstance(culprit.output, str):
-        return evidence
-    known = {each.index for each in evidence.operations}
-    more = [
-        each
-        for each in history.operations
-        if each.f == "append" and each.key == culprit.key and each.index not in known and each.invoked < culprit.invoked
-        if isinstance(each.input, str) and occurrences(culprit.output, each.input)
-    ]
-    return replace_data(evidence, operations=(*more[-MOST:], *evidence.operations))
 
 
 def _writer(read: Operation, history: History) -> Operation | None:

@@ -1,6 +1,13 @@
 """What the simulator sees of the traffic between real servers."""
 
+from typing import Final
+
 from msgspec import Struct
+
+from splitbrain.support.units import MILLISECOND
+
+LATE: Final = 50 * MILLISECOND
+"""A transfer that takes longer than this counts as late."""
 
 
 class Transfer(Struct, frozen=True, gc=False):

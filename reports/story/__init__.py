@@ -1,1 +1,0 @@
-"""Explains a failure by the few steps of its nodes that led to the violation."""
