@@ -61,17 +61,18 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
         raise HistoryError("the file is empty: there is no history in it", str(path))
     name = os.fsdecode(path)
     if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):  # no excerpt begins like that
-        return _read(name, data, format, options)
+        return load_bytes(name, data, format, options)
     from .formats.excerpts.detect import unwrapped
 
     excerpt = unwrapped(name, data)
-    history = _read(name, excerpt.records, format, options)
+    history = load_bytes(name, excerpt.records, format, options)
     if excerpt.warning:
         history = history.with_warnings((excerpt.warning, *history.warnings))
     return history.with_source(unjudged=excerpt.unjudged) if excerpt.unjudged else history
 
 
-def _read(name: str, data: bytes, format: str | None, options: Options) -> History:
+def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> History:
+    """The history in the records of a file with this name."""
     try:
         found = None if format or OWN_MODEL in options else transactions.read(name, data, options)
         return read(name, data, format, options) if found is None else found

@@ -72,7 +72,7 @@ def _project(build: Build, working_dir: str) -> Image:
     if not os.path.isdir(build.context):
         raise UsageError(f"build: {build.context} is no folder, and its image is not here: run `docker compose build`")
     file = Path(build.context, build.dockerfile)
-    text = build.dockerfile_inline or (file.read_text(errors="replace") if file.is_file() else "")
+    text = build.dockerfile_inline or (file.read_text("utf-8-sig", "replace") if file.is_file() else "")
     plain = image = Image(origin="the programs of this machine, because no image of it was built")
     stages: dict[str, Image] = {}
     stage = ""

@@ -31,7 +31,7 @@ _GIBIBYTE: Final = 2**30
     ),
     groups={
         "Meaning of the history": "--model --level --workload --initial --isolated",
-        "Reading the files": "--format --fields --answers --f --runs-dir",
+        "Reading the files": "--format --fields --answers --f --join --runs-dir",
         "Search": "--engine --time --memory --configurations",
         "Output": "--verbose --quiet --json --report",
     },
@@ -87,6 +87,12 @@ _GIBIBYTE: Final = 2**30
     metavar="[F:]WORD=MEANING,...",
     help="Meaning of the words in outcomes and answers: ok, fail, info, null, absent or value, for example "
     "N/A=null,denied=fail. With F, only for that operation. [default: found from the words]",
+)
+@click.option(
+    "--join/--no-join",
+    default=None,
+    help="Check all files as one history, for example if each client wrote its own. Their times must come from one "
+    "clock. [default: ask if they look like parts of one history and the verdict depends on it]",
 )
 @click.option(
     "--engine",

@@ -1,12 +1,11 @@
 """Judges the histories that `splitbrain check` is given, and prints the results."""
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from fnmatch import fnmatch
-from typing import TYPE_CHECKING
-
-from msgspec.structs import replace
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.models import NAMES, Model
@@ -45,11 +44,12 @@ def check_paths(
     fields: Sequence[str] = (),
     answers: Sequence[str] = (),
     engine: str | None = None,
+    join: bool | None = None,
     as_json: bool = False,
     report: str | None = None,
 ) -> int:
     """Judge and show each history, and return the exit code. The options are described in check.py."""
-    if report is not None and len(paths) > 1:
+    if report is not None and len(paths) > 1 and not join:
         raise UsageError(f"--report is for one history: {len(paths)} are named")
     if report is not None and not os.path.isdir(os.path.dirname(report) or "."):
         raise UsageError(f"--report {report}: there is no folder {os.path.dirname(report)}: make it first")
@@ -62,21 +62,25 @@ def check_paths(
     by = None if workload is None else _workload(workload)
     budget = budget or Budget()
     found, codes = _found(paths)
-    if report is not None and len(found) > 1:
+    if report is not None and len(found) > 1 and not join:
         raise UsageError(f"--report is for one history: there are {len(found)} in {paths[0]}")
     if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in found}:
         raise UsageError(f"--report {report}: that is the history itself: name another file")
     unused: list[set[tuple[str, str]]] = []
+
+    def asked_for(name: str) -> Asked:
+        words, is_shared = (",".join(fields), ",".join(answers)), len(found) > 1 and not join
+        return Asked(_model_for(name, by_pattern), by, format, engine, names, *words, is_shared, initial, level=usual)
+
     try:
-        for name, file in found:
+        checks = _checks(found, paths, join, asked_for, budget, codes)
+        for name, arguments, results in checks:
             codes.append(NOT_A_PASS)  # should it be interrupted
             try:
-                words = ",".join(fields), ",".join(answers)
-                asked = Asked(_model_for(name, by_pattern), by, format, engine, names, *words, len(found) > 1, initial)
-                asked = replace(asked, level=usual)
-                again = _again(name, asked, models, level, workload)
+                asked = asked_for(name)
+                again = _again(arguments, asked, models, level, workload)
                 with memory_reserve(), _blaming(asked.own_model):
-                    for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
+                    for checked in _told(results(), as_json, again, alone=len(checks) == 1):
                         codes[-1] = of_grade(checked.grade)
             except MemoryError:
                 code = _refuse(name, HistoryError(OUT_OF_MEMORY))
@@ -86,7 +90,7 @@ def check_paths(
                 codes[-1] = _refuse(name, error)  # The others are still to be checked.
                 continue
             unused.append({*checked.reading.unused} if checked.reading else set())
-            if len(unused) == len(found):
+            if len(unused) == len(checks):
                 require_effect(sorted(set.intersection(*unused)), asked.options)
             if report is not None:
                 try:
@@ -101,6 +105,49 @@ def check_paths(
             raise
         echo("splitbrain: interrupted; the verdicts that were printed are final", err=True)
     return worst(codes)
+
+
+class _Check(NamedTuple):
+    """One history to check. `arguments` name it on the command line."""
+
+    name: str
+    arguments: Sequence[str]
+    results: Callable[[], Iterator[CheckResult]]
+
+
+def _checks(
+    found: Sequence[tuple[str, str]],
+    paths: Sequence[str],
+    join: bool | None,
+    asked_for: Callable[[str], Asked],
+    budget: Budget,
+    codes: list[int],
+) -> list[_Check]:
+    """A check for each file, or one for several that are, or may be, parts of a history. Doubts add to `codes`."""
+    checks = [(file, _Check(name, [name], partial(judge, file, asked_for(name), budget, name))) for name, file in found]
+    files = [*dict(checks)]
+    if len(files) < 2 or join is False:
+        return [check for _, check in checks]
+    from ..judging.joined_files import groups_among, judge_joined, name_of, question_about
+
+    if join:
+        return [_Check(files[0], [*paths, "--join"], partial(judge_joined, files, asked_for(files[0]), budget))]
+    questions, compared, replaced = [], set(), set()
+    for group in groups_among(files, asked_for(files[0]), budget):
+        compared.update(group)
+        asked = asked_for(group[0])
+        with _blaming(asked.own_model):
+            question = question_about(group, asked, budget)
+        if question is None:
+            note = "may be parts of one history: --join checks them together, with the same verdict"
+            echo(printable(f"splitbrain: {name_of(group)} {note}"), err=True)
+        else:
+            replaced.update(group)
+            questions.append(_Check(group[0], paths if len(group) == len(files) else group, [question].__iter__))
+    if of_clients := parts([file for file in files if file not in compared]):
+        echo(printable(f"splitbrain: {judged_alone(of_clients)}"), err=True)
+        codes += [NOT_A_PASS] * have_one_client_each(of_clients)
+    return [*questions, *(check for file, check in checks if file not in replaced)]
 
 
 @contextmanager
@@ -120,7 +167,9 @@ def _blaming(model: Model | None) -> Iterator[None]:
         raise ContractError(f"the model raised {type(error).__name__}: {error} ({file}:{lines[-1]})") from error
 
 
-def _again(name: str, asked: Asked, models: Sequence[str], level: str | None, workload: str | None) -> list[str]:
+def _again(
+    arguments: Sequence[str], asked: Asked, models: Sequence[str], level: str | None, workload: str | None
+) -> list[str]:
     """The words of the command that judges this history again; the answer to a question is added to them."""
     given = [("model", each) for each in models] + [("f", "=".join(each)) for each in asked.names.items()]
     others = {
@@ -132,7 +181,7 @@ def _again(name: str, asked: Asked, models: Sequence[str], level: str | None, wo
         "answers": asked.answers,
     }
     words = (word for flag, value in (*given, *others.items()) if value for word in (f"--{flag}", value))
-    return ["splitbrain", "check", name, *words]
+    return ["splitbrain", "check", *arguments, *words]
 
 
 def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *, alone: bool) -> Iterator[CheckResult]:
@@ -157,7 +206,7 @@ def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *,
 
 
 def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
-    """The name and the file of each history, and the exit codes of paths that name none or only parts of one."""
+    """The name and the file of each history, and the exit codes of paths that name none."""
     found: list[tuple[str, str]] = []
     codes: list[int] = []
     for path in paths:
@@ -170,9 +219,6 @@ def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
             found += files.files
             if files.others:
                 echo(printable(f"splitbrain: {passed_over(files.others)}"), err=True)
-    if of_clients := parts([file for _, file in found]):
-        echo(printable(f"splitbrain: {judged_alone(of_clients)}"), err=True)
-        codes += [NOT_A_PASS] * have_one_client_each(of_clients)
     return found, codes
 
 

@@ -136,7 +136,7 @@ def have_one_client_each(files: Sequence[str]) -> bool:
 
 def judged_alone(found: Sequence[str]) -> str:
     """The warning about files that are named after clients."""
-    what = "if they are parts of one history, join them, each record with its client"
+    what = "if they are parts of one history, pass --join"
     return f"{found[0]} and {len(found) - 1} more files are named after clients, and were judged alone: {what}"
 
 

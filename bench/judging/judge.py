@@ -72,7 +72,7 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
             history = _loaded(file, asked)
     except OutOfTimeError:
         why = "the time was used up while the file was read: give the check more --time"
-        yield _Check(asked, budget, name or given).undecided(History(), None, why)
+        yield undecided(History(), asked, budget, name or given, why)
         return
     budget = clock.left() if len(history) >= BETWEEN_LOOKS else budget  # else the time went into loading modules
     if history.reading is not None and not asked.is_shared:
@@ -84,6 +84,11 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
         yield from check.results(history)
     except OperationError as error:
         raise _with_line(error, history, file, asked) from None
+
+
+def undecided(history: History, asked: Asked, budget: Budget, name: str, why: str) -> CheckResult:
+    """The result `unknown`, for a history that was not checked."""
+    return _Check(asked, budget, name).undecided(history, None, why)
 
 
 def _loaded(file: str, asked: Asked) -> History:

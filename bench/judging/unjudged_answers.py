@@ -19,7 +19,9 @@ _IGNORED: Final = {
     "set": ("add",),
 }
 """For each model, the operations that may answer anything."""
-_ALWAYS_POSSIBLE: Final = frozenset(("write", "put", "delete", "append", "add", "inc", "decr", "enqueue", "push"))
+_ALWAYS_POSSIBLE: Final = frozenset(
+    ("write", "put", "delete", "append", "add", "remove", "inc", "decr", "enqueue", "push")
+)
 """The operations that cannot be wrong if they have no answer."""
 _MAY_REFUSE: Final = ("versioned", "versioned-register", "multi-register", "transactions")
 _NO_LOCK: Final = frozenset(("false", "no", "null", "nil", "0"))
@@ -30,7 +32,7 @@ def with_ignored_answers(reading: Reading, history: History, choice: CheckerChoi
     """The reading with `write:<all>=ok` for each operation that has answers which the model ignores."""
     answers = dict(reading.answers)
     for f, kind in reading.names.items():
-        if kind in _IGNORED.get(_name(choice), ()) and _has_answers(history, kind):
+        if kind in _ignored(choice) and _has_answers(history, kind):
             answers[f] = {ALL: "ok", **answers.get(f, {})}
     return replace(reading, answers=answers)
 
@@ -56,7 +58,7 @@ def has_only_writes(history: History, choice: CheckerChoice, reading: Reading | 
     if _name(choice) in ("", *_MAY_REFUSE) or not answered <= _ALWAYS_POSSIBLE:
         return False
     counting = reading.with_meaning(COUNT) if reading else set()
-    judged = answered.difference(_IGNORED.get(_name(choice), ())) | counting
+    judged = answered.difference(_ignored(choice)) | counting
     return not any(_has_answers(history, f) for f in judged)
 
 
@@ -89,7 +91,7 @@ def _refusals(reading: Reading) -> Iterator[str]:
 def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, reading: Reading) -> bool:
     """Whether a change answers something like a written value, and no reading has judged that. It may be a version."""
     kind = reading.names[f]
-    is_ignored = kind in ("write", "put", "delete") and kind in _IGNORED.get(_name(choice), ())
+    is_ignored = kind in ("write", "put", "delete") and kind in _ignored(choice)
     if not is_ignored or f in reading.doubted or kind in reading.with_meaning(COUNT):
         return False
     if kind == "put" and ECHO in reading.answers.get(f, ()) and reading.fields.get("output"):
@@ -99,6 +101,11 @@ def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, read
     written = listed_inputs(history, {"write", "put"}) if answers else []
     is_code = {*said} <= {0, 1} and 1 not in written
     return not is_code and not {*map(type, answers)}.isdisjoint(map(type, written))
+
+
+def _ignored(choice: CheckerChoice) -> tuple[str, ...]:
+    """A set with `contains` checks the responses of `add` too."""
+    return () if choice.model and "contains" in choice.model.functions else _IGNORED.get(_name(choice), ())
 
 
 def _name(choice: CheckerChoice) -> str:

@@ -59,6 +59,6 @@ def lab_of(folder: Path, own: Lab | None = None) -> Lab:
 def lab_in(marker: bytes) -> str:
     """The name of the lab in the content of a lab.toml, or ""."""
     try:
-        return str(tomllib.loads(marker.decode())["lab"])
+        return str(tomllib.loads(marker.decode("utf-8-sig"))["lab"])
     except (ValueError, KeyError, RecursionError):
         return ""

@@ -17,7 +17,7 @@ from .shapes import record
 from .strings import appends
 
 sys.path.append(str(Path(__file__).parents[2] / "tests" / "helpers"))
-from samples.busy_clients import FEW_VALUES, KINDS, broken, made
+from samples.busy_clients import CONTAINERS, FEW_VALUES, KINDS, broken, made
 
 NOT_SO: Final = 3
 
@@ -43,7 +43,7 @@ def history_of(row: Row) -> History:
     if isinstance(shape, Strings):
         return appends(shape.operations, shape.clients, shape.seed)
     if isinstance(shape, Object):
-        kind = next(each for each in (*KINDS, FEW_VALUES) if each.name == shape.kind)
+        kind = next(each for each in (*KINDS, *CONTAINERS, FEW_VALUES) if each.name == shape.kind)
         operations = made(kind, shape.operations, shape.clients, shape.seed)
         return History(tuple(broken(kind, operations) if shape.wrong else operations))
     return forms.history(record(shape))

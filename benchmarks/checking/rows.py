@@ -92,6 +92,12 @@ def _process(name: str, title: str, history: Shape | Object, model: str, quick: 
     return Series(f"process-{name}", title, "seed", "command", seeds, int(quick), {}, plotted=False, model=model)
 
 
+def _container(model: str) -> Series:
+    sizes: dict[int, History] = {size: Object(f"{model}, unique", size, 8) for size in (10_000, 100_000)}
+    title = f"{model}, unique values, 8 clients"
+    return Series(f"container-{model}", title, "operations", "command", sizes, 10_000, {}, plotted=False, model=model)
+
+
 SERIES: Final = (
     Series(
         "length",
@@ -275,6 +281,7 @@ SERIES: Final = (
         {1_000_000: "2.4-3.0 s, 950-1,140 MB for the check alone"},
         plotted=False,
     ),
+    *map(_container, ("queue", "stack", "priority-queue")),
     _process("unique", "unique values, 10 clients, 10,000 operations", replace(UNIQUE, operations=10_000), "register"),
     _process("stale", "1M operations, a stale read at 98 %", Shape(1_000_000, stale=True), "register", quick=False),
     _process(

@@ -76,6 +76,19 @@ def _slowest(results: Results) -> float | None:
     return max(ratios, default=None)
 
 
+def _container(model: str) -> Iterator[Target]:
+    short, long = ((f"container-{model}", size, "native") for size in (10_000, 100_000))
+    queue = "container-queue", 100_000, "native"
+
+    def memory(results: Results) -> float | None:
+        own, other = results[long].megabytes, results[queue].megabytes
+        return None if own is None or other is None else own / other
+
+    yield _ratio(f"{model} over queue, 100k", long, queue, 1.5)
+    yield Target("  memory", (long, queue), memory, 1.5, "x")
+    yield _ratio("  time, 100k over 10k", long, short, 13)
+
+
 TARGETS: Final = (
     _rate("unique values, ranked columns, witness verified", "length", 1_000_000, 5e6),
     _rate("unique values, nanoseconds in any order", "times", 1_000_000, 2e6),
@@ -95,6 +108,8 @@ TARGETS: Final = (
     _seconds("30 crashed writes, stale read, 5 clients, 3k", "crashed-evidence", 30, 1),
     _seconds("  five values, compare-and-set", "five-crashed-evidence", 30, 1),
     _seconds("append strings, one key, 20 clients, 10k", "strings", 10_000, 0.5),
+    *_container("stack"),
+    *_container("priority-queue"),
     _seconds("JSON Lines to verdict, 1M over 1,000 keys", "file", 1_000_000, 4),
     _memory("  the whole process", "file", 1_000_000, 1_500),
     _rate("pure Python: unique values", "length", 100_000, 5e5, "python"),

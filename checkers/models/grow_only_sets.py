@@ -5,10 +5,12 @@ from typing import cast
 
 from msgspec.structs import replace
 
+from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.loading import resolve
 
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import renamed
+from .operation_names import functions, renamed
 from .step_kinds import kind
 from .values import canonical, show
 
@@ -24,12 +26,20 @@ def grow_only_set() -> Model:
         observes=observes,
         narrowed=narrowed,
         agrees=agrees,
-        adapt=lambda model, history: Adapted(model, renamed(history, {"get": "read"})),
-        others=frozenset({"get"}),
-        summary="empty at first, and only grows: add an element; read → all elements, in any order",
+        adapt=adapt,
+        others=frozenset({"get", "remove", "contains"}),
+        summary="empty at first: add, remove → whether it changed; contains; read → all elements, in any order",
         anomaly=anomaly,
         describe_state=lambda state: "{" + ", ".join(sorted(map(show, cast("frozenset[Hashable]", state)))) + "}",
     )
+
+
+def adapt(model: Model, history: History) -> Adapted:
+    """A history with `remove` or `contains` gets the model of mutable_sets.py."""
+    history = renamed(history, {"get": "read", "delete": "remove"})
+    if functions(history).isdisjoint(("remove", "contains")):
+        return Adapted(model, history)
+    return cast(Adapted, resolve(".mutable_sets:adapt", __package__)(model, history))
 
 
 @kind("set")

@@ -35,7 +35,7 @@ def infer(history: History) -> Model:
     names = functions(history)
     if names and names <= READS:
         raise NoModelError(f"reads alone do not tell what is read: {ADVICE}")
-    writing = frozenset({f for f in names if f in WRITING})
+    writing = frozenset({f for f in names if f in WRITING and names.isdisjoint(("remove", "contains"))})
     if writing and have_no_input(history, writing) and any(answers(history, f) - {None} for f in writing):
         those = ", ".join(sorted(writing))
         raise NoModelError(f"nobody says what to {those}: the system chose it, and no model judges that: {ADVICE}")

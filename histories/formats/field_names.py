@@ -50,6 +50,7 @@ NAMES: Final[dict[str, str]] = {
     + " endtimeunix to ret response resp res",
     "duration": "duration dur latency elapsed took rtt responsetime roundtrip spent",
     "rounded": "",
+    "retry": "",
     "expected": "expected expect old oldvalue prev previous compare cmp expectedvalue from",
     "new": "new newvalue desired swap update replacement to next",
     "outcome": "outcome status fate verdict disposition ok success succeeded successful state completed result "

@@ -1,6 +1,7 @@
 """Known names of operations, and known words for outcomes and for nothing."""
 
 import re
+from collections.abc import Iterable
 from functools import lru_cache
 from typing import Final
 from unicodedata import normalize
@@ -46,11 +47,21 @@ OPERATIONS: Final = {
 VAGUE: Final = {"read": words("snapshot audit current total value list"), "write": words("assign save")}
 """Names that are reads or writes only if the file has no others. Else they may be the work of an administrator."""
 
+_OF_SETS: Final = {
+    **dict.fromkeys(words("add sadd insert"), "add"),
+    **dict.fromkeys(words("remove srem discard erase delete del"), "remove"),
+    **dict.fromkeys(words("contains has member ismember sismember includes"), "contains"),
+}
+
+LONGEST_WORD: Final = 2_000
+"""Only so many characters of a text are searched for known words. A value may have megabytes."""
+
 OF_HASHES: Final = words("hget hset hsetnx hdel")
 """The commands of Redis whose object is a field of a key."""
 
 TAKING: Final = words("dequeue pop take drain")
 READING: Final = TAKING | words("read get peek list scan size contains range generate")
+ONLY_READING: Final = READING - TAKING - {"generate"}
 WRITING: Final = words("write put append add enqueue insert push exchange create put-if")
 COUNTING: Final = words("inc decr fetch-add")
 COMPARING: Final = words("cas compare-exchange")
@@ -169,7 +180,7 @@ _GENERIC: Final = words(
 
 def parts_of(name: str) -> list[str]:
     """The words that a name consists of, in small letters."""
-    found = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name))
+    found = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name[:LONGEST_WORD]))
     return [each.lower() for each in found]
 
 
@@ -183,6 +194,7 @@ def normal(name: str) -> tuple[str, str]:
 
 def stems(text: str) -> tuple[str, str, str]:
     """The normal name of a constant such as `OpType.READ_OP`: whole, without affixes, and without generic parts."""
+    text = text[:LONGEST_WORD]
     constant = re.fullmatch(r"<?(?:[A-Za-z_]\w*(?:\.|::))+(\w+)(?:: [^>]*>)?", text)
     text = constant[1] if constant else text.replace("/", "")
     name = normal(text)[0]
@@ -195,6 +207,18 @@ def operation(f: str) -> str:
     return f if f in OPERATIONS else next(filter(None, map(_OURS.get, stems(f.rpartition("/")[2]))), f)
 
 
+def set_operations(functions: Iterable[str]) -> dict[str, str]:
+    """The model's name for each operation, if these are of a set with `remove` or `contains`; otherwise nothing."""
+    names = {f: next(filter(None, map(_OF_SETS.get, stems(f))), operation(f)) for f in functions}
+    kinds = {*names.values()}
+    if "add" not in kinds or not kinds <= {"add", "remove", "contains", "read", "get"}:
+        return {}
+    # Key-value stores also have `insert`, `add` and `delete`.
+    said = {normal(f)[0] for f in names}
+    removes_elements = bool(said & {"srem", "discard"}) or said >= {"add", "remove"}
+    return names if "contains" in kinds or removes_elements else {}
+
+
 @lru_cache(4096, typed=True)
 def known_meaning(value: object) -> str | None:
     """The usual meaning of a word, a truth or an HTTP status (see `reading.MEANINGS`); None if it is not known.
@@ -204,7 +228,7 @@ def known_meaning(value: object) -> str | None:
     found = _listed_meaning(value)
     if found or not isinstance(value, str):
         return found
-    return "info" if re.search(FAILURE, f"{value}, {' '.join(parts_of(value))}") else None
+    return "info" if re.search(FAILURE, f"{_excerpt(value)}, {' '.join(parts_of(value))}") else None
 
 
 def is_known_word(value: object) -> bool:
@@ -213,6 +237,11 @@ def is_known_word(value: object) -> bool:
     if meaning == "info" and isinstance(value, str):
         return any(map(_MEANINGS.get, stems(value)[:2]))
     return meaning in ("fail", "info") and not hints_at_missing(value)
+
+
+def _excerpt(text: str) -> str:
+    """Both ends of a long text, because a traceback has its error at one of them."""
+    return text if len(text) <= LONGEST_WORD else f"{text[: LONGEST_WORD // 2]} {text[-LONGEST_WORD // 2 :]}"
 
 
 def _listed_meaning(value: object) -> str | None:
@@ -225,6 +254,7 @@ def _listed_meaning(value: object) -> str | None:
         return "ok" if value < 300 else "absent" if value in (404, 410) else "fail" if refused else "info"
     if not isinstance(value, str):
         return None
+    value = _excerpt(value)
     if status := re.fullmatch(r"(?:HTTP\S* )?([2-5]\d\d)(?: [A-Za-z -]+)?", value):
         return known_meaning(int(status[1]))
     if is_missing(value):
@@ -259,7 +289,7 @@ def count_in(text: str) -> int | None:
 
 def is_blank(value: object) -> bool:
     """Whether the value is null, or a known word for null."""
-    return value is None or (type(value) is str and value.lower().strip("<>()") in _BLANK)
+    return value is None or (type(value) is str and value[:LONGEST_WORD].lower().strip("<>()") in _BLANK)
 
 
 _BLANK: Final = words(_WORDS["null"]) | {"", "-", "n/a"}

@@ -120,7 +120,8 @@ def test_a_level_without_real_time_needs_no_times() -> None:
 
 def test_files_of_clients_are_no_histories_each(capsys: pytest.CaptureFixture[str]) -> None:
     alone = '{"client": %d, "op": "cas", "in": [5, 6], "out": false, "start": 1, "end": 2}'
-    assert check(*(write(f"g/client-{number}.jsonl", alone % number) for number in range(2))) == 2
+    assert check(*(write(f"g/client-{number}.jsonl", alone % 0) for number in range(2))) == 2
+    assert check(*(write(f"h/client-{number}.jsonl", alone % number) for number in range(2))) == 0  # also if joined
     assert check(*(write(f"f/client-{number}.jsonl", f"{alone % 0}\n{alone % 1}") for number in range(3))) == 0
     assert "f/client-0.jsonl and 2 more files are named after clients, and were judged alone" in capsys.readouterr().err
 

@@ -104,8 +104,8 @@ def _changed_nothing(model: Model, operation: Operation) -> bool:
     """Whether the system said that an operation which may change something had not taken effect."""
     if operation.outcome == "fail":
         return not model.is_read(operation)
-    if operation.f in ("pop", "dequeue"):
-        return False  # Finding a container empty is no refusal.
+    if operation.f in ("pop", "dequeue", "add", "remove"):
+        return False  # Finding a container empty, or an element present or absent, is no refusal.
     return model.is_read(operation) and operation.outcome == "ok" and not model.is_read(weakened(operation))
 
 

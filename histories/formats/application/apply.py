@@ -17,9 +17,11 @@ def apply(reading: Reading, records: "Table | History") -> History:
     if isinstance(records, History):
         history = with_meanings(reading, with_whole_sessions(records, reading.names))
         return with_telling_deletes(reading, history).with_reading(reading)
-    from .operations import operations_of, tagged  # known formats do not need it
+    from .operations import operations_of, tagged, without_retries  # known formats do not need it
 
     history = with_meanings(reading, with_whole_sessions(operations_of(reading, records), reading.names))
     has_tags = reading.fields.get("tag") or reading.fields.get("ifmatch")
     history = tagged(reading, records, history) if has_tags else history
+    if reading.fields.get("retry"):
+        history = with_whole_sessions(without_retries(reading, records, history), reading.names)
     return with_telling_deletes(reading, history).with_reading(reading)

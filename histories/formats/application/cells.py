@@ -17,7 +17,7 @@ from .rounding import widened_layout
 PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
 """Operations with several inputs, and the meaning of each."""
 
-_ANSWERING_APART: Final = OPERATIONS.keys() - READING - {"txn"}
+_ANSWERING_APART: Final = OPERATIONS.keys() - READING - {"txn"} | {"remove"}
 """Operations for which a `value` of the whole operation is the input, and no answer."""
 
 
@@ -89,7 +89,9 @@ class Cells:
         found = self.asked("input", "value")
         if self.fields("value") and not self.reading.invocations:
             rows = zip(self.kinds, self.asked("input"), found, strict=True)
-            found = [own if kind in READING else any_ for kind, own, any_ in rows]
+            # If `contains` has its response in another field, `value` is its element.
+            reading = READING - {"contains"} if self.fields("output", "found") else READING
+            found = [own if kind in reading else any_ for kind, own, any_ in rows]
         expected = self.asked("expected") if self.renamed else []
         for row in (row for row, name in self.renamed.items() if name == "cas"):
             found[row] = (expected[row], found[row])
@@ -110,6 +112,8 @@ class Cells:
             found = [own if kind in _ANSWERING_APART else any_ for kind, own, any_ in rows]
         for row, swapped in self.marked("swapped"):
             found[row] = swapped if self.kinds[row] in CONDITIONAL | {"cas"} else found[row]
+        for row, is_found in self.marked("found"):
+            found[row] = is_found if self.kinds[row] == "contains" else found[row]
         for row, fence in self.marked("fence"):
             found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
         return found

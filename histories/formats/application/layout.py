@@ -1,7 +1,7 @@
 """Finds the records of each operation, and the order of calls and returns."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import accumulate, pairwise
 from operator import sub
 from typing import Any, Final
@@ -15,7 +15,7 @@ from ..notations.forms import are_steps
 from ..notations.lines import left_out
 from ..notations.times import nanoseconds, never_came, span
 from ..rows.table import Table, picked
-from ..vocabulary import CONNECT_ERROR, NEMESIS, UNITS, known_meaning
+from ..vocabulary import CONNECT_ERROR, NEMESIS, ONLY_READING, OPERATIONS, UNITS, known_meaning, operation
 
 MAX_OPEN: Final = 1000
 """How many operations one process may have open. Each completion looks at all of them."""
@@ -112,6 +112,7 @@ def _of_events(reading: Reading, table: Table) -> Layout:
     clients, who = table.joined(fields.get("client", ())), table.joined(fields.get("id") or fields.get("client", ()))
     kinds = {each: "invoke" if word(each) in reading.invocations else word(each) for each in {*types}}
     rows, faults, others, waiting = [], [], [], set()
+    invoked = {name for name, kind in zip(f, types, strict=True) if kinds[kind] == "invoke"}
     for row, kind in enumerate(types):
         if who[row] is None and kinds[kind] in ("invoke", "ok", "fail") and (f[row] or kind == kinds[kind]):
             raise table.blame(row, f"an operation without `{'+'.join(fields.get('id') or fields['client'])}`")
@@ -122,6 +123,8 @@ def _of_events(reading: Reading, table: Table) -> Layout:
             rows.append(row)
         elif kind == CONNECT_ERROR:
             continue
+        elif kinds[kind] == "info" and _is_remark(f[row], invoked, is_waiting=who[row] in waiting):
+            others.append(table.lines[row])
         elif f[row] or (kind is not None and (who[row] in waiting or (known_meaning(kind) and who[row] is not None))):
             waiting.discard(who[row])
             rows.append(row)
@@ -140,6 +143,13 @@ def _of_events(reading: Reading, table: Table) -> Layout:
     found.warnings = left_out(others)
     found.warnings += [f"the lines are not in the order of the {by}, and were sorted by it"] if by else []
     return found
+
+
+def _is_remark(f: str | None, invoked: Collection[str], *, is_waiting: bool) -> bool:
+    """Whether an `info` completes nothing, such as `:start-capture`. A write that lost its invocation is an error."""
+    if f is None or operation(f) in ONLY_READING:
+        return not is_waiting
+    return f not in invoked and operation(f) not in OPERATIONS
 
 
 def _sorted(table: Table, rows: list[int], time: Any, index: Any, who: Any, kinds: Any) -> tuple[list[int], str]:

@@ -3,6 +3,8 @@
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from splitbrain.errors import HistoryError
+
 from ...event import NemesisEvent
 from ...history import History
 from ...operation import BY_KEY, Value
@@ -17,6 +19,8 @@ from ..rows.table import Table, picked
 from ..vocabulary import COMPARING, CONDITIONAL, CONNECT_ERROR, READING, is_blank
 from .cells import Cells
 from .labels import labels_of
+from .layout import layout_of
+from .retries import with_merged_retries
 from .tags import with_tags
 from .urls import holds_urls, objects_in
 
@@ -29,6 +33,14 @@ def operations_of(reading: Reading, table: Table) -> History:
 def tagged(reading: Reading, table: Table, history: History) -> History:
     """The history of the table with the tags of its objects. Raises `HistoryError`."""
     return with_tags(history, Cells(reading, table), _kept(reading, table)[1])
+
+
+def without_retries(reading: Reading, table: Table, history: History) -> History:
+    """The history of the table with one operation for each request. Raises `HistoryError`."""
+    rows = picked(layout_of(reading, table).asked, _kept(reading, table)[1])
+    if len(rows) != len(history):
+        raise HistoryError("retries cannot be merged while some operations lack a key: record it", table.source.path)
+    return with_merged_retries(reading, table, history, rows)
 
 
 def _kept(reading: Reading, table: Table) -> tuple[History, list[int]]:
@@ -144,7 +156,7 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
         if end is None and (cells.reading.invocations or (outcome != "fail" and row not in missing)):
             found[row] = "info"
         elif outcome in ("absent", "false"):
-            is_answer = outcome == "false" or cells.kinds[row] in CONDITIONAL
+            is_answer = outcome == "false" or cells.kinds[row] in CONDITIONAL | {"contains", "remove"}
             found[row], outputs[row] = "ok", False if is_answer else None
     return found
 

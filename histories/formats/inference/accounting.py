@@ -18,15 +18,18 @@ from ..field_names import (
     stem,
     suggested,
 )
-from ..vocabulary import CHANGING, COUNTING, READING, known_meaning
+from ..vocabulary import CHANGING, COUNTING, READING, known_meaning, parts_of
 from .glance import Glance
 from .intervals import overlap
 from .qualifiers import doubt_about
 from .rules import first
 from .sample import Field, Sample
 from .signs import elements, types
+from .survey import TESTING
 from .unnamed_outcomes import as_outcome, is_surely_outcome
 from .unnamed_values import as_value, fills_answers, fit_as_answer, lacks_answers
+
+_LABELS: Final = {"none": "no meaning", "swapped": "whether a cas swapped"}
 
 
 def account_for_the_rest(sample: Sample) -> None:
@@ -44,7 +47,7 @@ def _account(sample: Sample, field: Field) -> None:
     choices = {}
     for meaning in meanings:
         kept = [] if meaning in ("none", "client") else draft.having(meaning)
-        choices["no meaning" if meaning == "none" else f"the {meaning}"] = field_option(meaning, field.name, *kept)
+        choices[_LABELS.get(meaning, f"the {meaning}")] = field_option(meaning, field.name, *kept)
     is_passed_over = meanings[0] == "none"
     if is_passed_over and _looks_like_nx(field) and not draft.is_given("ifabsent"):
         choices["only if absent"] = field_option("ifabsent", field.name)
@@ -93,6 +96,15 @@ def _is_harmless(field: Field) -> bool:
 
 def _has_http_codes(field: Field) -> bool:
     return 200 in field.answers() and all(map(known_meaning, field.answers()))
+
+
+def _may_say_swapped(sample: Sample, field: Field) -> Iterator[str]:
+    """`cas cas_ok=true`: a boolean that is true for no other operation, whatever its name."""
+    has_responses = sample.draft.having("swapped") or bool in types(sample.having("output").answers({"cas"}))
+    said = field.answers({"cas"})
+    is_flag = said <= {False, True} and (True in said or (said and "cas" in parts_of(field.name)))
+    if is_flag and not has_responses and not _is_harmless(field) and not any(field.answers(sample.present - TESTING)):
+        yield "swapped"
 
 
 def _may_hold_values(sample: Sample, field: Field) -> Iterator[str]:
@@ -152,7 +164,14 @@ def _may_fill_answers(sample: Sample, field: Field) -> Iterator[str]:
         yield "output"
 
 
-MEANING_RULES: Final = (_may_hold_values, _may_hold_outcomes, _may_be_the_client, _may_be_the_key, _may_fill_answers)
+MEANING_RULES: Final = (
+    _may_say_swapped,
+    _may_hold_values,
+    _may_hold_outcomes,
+    _may_be_the_client,
+    _may_be_the_key,
+    _may_fill_answers,
+)
 """Each rule adds meanings that the field may have."""
 
 

@@ -11,7 +11,7 @@ from ...history import History
 from ...reading import ALL, ECHO, Doubt, field_option, word
 from ..application.answers import Answers
 from ..jepsen.kafka_steps import are_kafka_steps
-from ..vocabulary import CHANGING, COMPARING, COUNTING, READING, WRITING, is_blank, known_meaning, words
+from ..vocabulary import CHANGING, COMPARING, COUNTING, LONGEST_WORD, READING, WRITING, is_blank, known_meaning, words
 from .change_answers import meanings_for_change
 from .counts import counts_in_answers
 from .deletes import ask_about_deletes
@@ -46,6 +46,9 @@ def infer_answers(draft: Draft, history: History) -> None:
     if not draft.options and (answers.are_all_written() or answers.are_all_tags()):
         return
     survey = Survey(draft, history)
+    if draft.is_set:
+        _decide_set_responses(survey)
+        return
     rename_by_company(survey)
     _require_inputs(survey)
     _ask_about_options(survey)
@@ -53,6 +56,22 @@ def infer_answers(draft: Draft, history: History) -> None:
         for f in survey.said:
             step(survey, f)
     ask_about_deletes(survey)
+
+
+def _decide_set_responses(survey: Survey) -> None:
+    """Booleans say whether a set changed. If a change always returns true, that may only report its success."""
+    for f, said in survey.said.items():
+        is_change = survey.names[f] in ("add", "remove")
+        for value in sorted((each for each in said if type(each) in (bool, int, str)), key=repr):
+            known = None if value in survey.inputs(f) else known_text(value)
+            meanings = ["value"]
+            if type(value) is str and value.lower() in ("true", "false"):
+                meanings = [value.lower()]
+            elif known:
+                meanings = [{"absent": "false", "ok": "ok" if is_change else "true"}.get(known, known)]
+            elif is_change and said - {None} == {True}:
+                meanings = ["value", "ok"]
+            survey.decide(f, word(value), meanings)
 
 
 def _require_inputs(survey: Survey) -> None:
@@ -195,8 +214,8 @@ def _known_texts(answers: _AnswersOf) -> set[Any]:
 
 
 def _few_unknown_texts(answers: _AnswersOf) -> set[Any]:
-    """`vacant` may be a word. Many different texts are values."""
-    unknown = {each for each in answers.texts if known_text(each) is None}
+    """`vacant` may be a word. Many different texts are values, and so are long ones."""
+    unknown = {each for each in answers.texts if len(each) <= LONGEST_WORD and known_text(each) is None}
     return unknown if len(unknown) <= FEW else set()
 
 

@@ -4,11 +4,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from ...reading import ALL, ECHO, MEANINGS, OWN, OWN_MODEL, Doubt, Options, Question, Reading, word
-from ..vocabulary import READING, VAGUE, WRITING, known_meaning, operation
+from ..vocabulary import READING, VAGUE, WRITING, known_meaning, operation, set_operations
 
 UNUSED_ARGUMENT: Final = Doubt(
     "an argument that matters", "no bundled model has it: judge the file by your own, with --model module:NAME"
 )
+
+_SHARED: Final = ("rounded", "retry")
+"""A field with one of these meanings may have another one too."""
 
 
 class Draft:
@@ -23,6 +26,8 @@ class Draft:
         self.outcomes: dict[str, dict[str, str]] = {}
         self.answers: dict[str, dict[str, str]] = {}
         self.names: dict[str, str] = {}
+        self.is_set = False
+        """Whether the operations are those of a set with `remove` or `contains`."""
         self.doubted: tuple[str, ...] = ()
         self.questions: dict[str, Question] = {}
         self.spellings: dict[str, str] = {}
@@ -83,7 +88,7 @@ class Draft:
 
     def free(self, fields: Iterable[str]) -> list[str]:
         """Those of the fields that have no meaning yet."""
-        taken = {field for meaning, names in self.fields.items() if meaning != "rounded" for field in names}
+        taken = {field for meaning, names in self.fields.items() if meaning not in _SHARED for field in names}
         return [field for field in fields if field not in taken and f"{field}.0" not in taken]
 
     def give(self, meaning: str, *fields: str) -> None:
@@ -112,6 +117,10 @@ class Draft:
             self.names = dict.fromkeys(sorted(functions), OWN)
             return
         self.names = {f: self.options.get(("f", f)) or self.names.get(f) or operation(f) for f in sorted(functions)}
+        called = {f: self.options.get(("f", f), f) for f in self.names}
+        of_set = set_operations({*called.values()} - {"none"})
+        self.is_set = bool(of_set)
+        self.names |= {f: of_set[name] for f, name in called.items() if name in of_set}
         for kind, others in (("read", READING), ("write", WRITING)):
             vague = [f for f in self.names if f.lower() in VAGUE[kind] and ("f", f) not in self.options]
             if len(vague) == 1 and others.isdisjoint(ours for f, ours in self.names.items() if f not in vague):

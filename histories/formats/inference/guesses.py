@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Final
 
-from . import accounting, argument_lists, conditions, qualifiers, unnamed_values, values
+from . import accounting, argument_lists, conditions, qualifiers, retries, unnamed_values, values
 from .glance import Glance
 from .rules import any_holds
 
@@ -17,6 +17,7 @@ RULES: Final = (
     qualifiers.guess_condition,
     qualifiers.guess_transaction,
     qualifiers.guess_argument_of_jepsen,
+    retries.guess_retries,
     unnamed_values.guess_answers_of_reads,
 )
 

@@ -136,6 +136,8 @@ def _http_codes(candidate: _Candidate) -> bool | None:
 def _success_of_reads_and_changes(candidate: _Candidate) -> bool | None:
     """`read result=true value=5`, where changes have the field too."""
     is_shared = candidate.read and candidate.field.answers(CHANGING)
+    if candidate.sample.draft.is_set:  # there, `contains result=true value=5` has its element in `value`
+        return None
     return True if is_shared and candidate.rivals and candidate.said & {True, 200} else None
 
 

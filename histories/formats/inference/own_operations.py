@@ -15,6 +15,7 @@ from .draft import Draft
 from .identities import infer_identities
 from .outcome_fields import infer_outcome_fields
 from .qualifiers import is_known
+from .retries import ask_about_retries
 from .sample import Field, Sample
 from .signs import types
 
@@ -76,6 +77,7 @@ def _outcomes_and_identities(sample: Sample) -> None:
     """`worker=3 key=x status=timeout` mean what they mean for any model."""
     infer_outcome_fields(sample)
     infer_identities(sample)
+    ask_about_retries(sample)
 
 
 def _flag_as_answer(sample: Sample) -> None:

@@ -95,7 +95,7 @@ def shorten(token: str) -> str:
 CUT_OFF: Final = "not JSON: cut off"
 _NO_TEXT: Final = "not UTF-8 text"
 
-_BEGUN: Final = r"""(?s)|"(?:[^"\\]|\\.)*\\?|t(ru?)?|f(a(ls?)?)?|n(ul?)?|-|\.|(\.\d+)?[eE][+-]?"""
+_BEGUN: Final = r"""(?s)|"(?:[^"\\]++|\\.)*+\\?|t(ru?)?|f(a(ls?)?)?|n(ul?)?|-|\.|(\.\d+)?[eE][+-]?"""
 """Matches the end of JSON that is cut off, which is at most an open string or a part of a word."""
 
 

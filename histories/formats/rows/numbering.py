@@ -17,6 +17,7 @@ from ...operation import Value, is_of_lock
 from ...value import ATOMS, to_value
 
 AFTER_UNKNOWN: Final = "after one of unknown outcome"
+FRESH_PROCESSES: Final = "went onto fresh processes"
 
 
 def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
@@ -43,8 +44,8 @@ def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
 def split_warnings(after_unknown: Sequence[Any], while_open: Sequence[Any]) -> list[str]:
     """The warnings that operations got new process numbers. Each reason has a count, a first line and its process."""
     both = {AFTER_UNKNOWN: after_unknown, "while their process had another one open": while_open}
-    text = "operations invoked {} went onto fresh processes: {}, the first on line {}, of process {}"
-    return [text.format(reason, *split) for reason, split in both.items() if split[0]]
+    text = "operations invoked {} {}: {}, the first on line {}, of process {}"
+    return [text.format(reason, FRESH_PROCESSES, *split) for reason, split in both.items() if split[0]]
 
 
 def in_columns(

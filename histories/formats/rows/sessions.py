@@ -10,17 +10,14 @@ nothing, and session guarantees should span it. So the read takes the fresh proc
 from array import array
 from collections import defaultdict, deque
 from collections.abc import Mapping
-from typing import Final
 
 from msgspec.structs import replace
 
 from ...column_functions import distinct, kinds, picked, rows_with
 from ...columns import OUTCOMES
 from ...history import History
-from ..vocabulary import READING, TAKING
+from ..vocabulary import ONLY_READING
 from .numbering import AFTER_UNKNOWN
-
-_READS: Final = READING - TAKING - {"generate"}
 
 
 def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
@@ -29,7 +26,7 @@ def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
     if not any(AFTER_UNKNOWN in each for each in history.warnings):
         return history
     unknown = rows_with(columns.outcome, {OUTCOMES.index("info")})
-    reading = {each for each in distinct(columns.f) if names.get(str(columns.values[each])) in _READS}
+    reading = {each for each in distinct(columns.f) if names.get(str(columns.values[each])) in ONLY_READING}
     if not (reads := [row for row in unknown if columns.f[row] in reading]):
         return history
     halves = array("i", columns.process.tobytes())  # native passes take 32 bits, and a process has 64

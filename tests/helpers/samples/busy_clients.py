@@ -91,6 +91,18 @@ FEW_VALUES = Kind("queue, 5 values", by_name("queue"), mixed(simple("dequeue"), 
 """For the benchmark of the checker: to find out that such a history is invalid may take any time."""
 
 
+def unique(f: str) -> Ask:
+    """That function with a value that no other operation has."""
+    return lambda choose, _: (f, choose.getrandbits(60))
+
+
+CONTAINERS = (
+    Kind("queue, unique", by_name("queue"), mixed(simple("dequeue"), unique("enqueue"))),
+    Kind("stack, unique", by_name("stack"), mixed(simple("pop"), unique("push"))),
+    Kind("priority-queue, unique", by_name("priority-queue"), mixed(simple("pop"), unique("push"))),
+)
+
+
 def made(kind: Kind, size: int, clients: int = 10, seed: int = 1) -> list[Operation]:
     """A linearizable history: each operation takes effect at some moment between its call and its return."""
     choose = random.Random(seed)

@@ -1,0 +1,98 @@
+"""A set with `remove` or `contains`. Unless it is also read whole, each element is checked as an object of its own."""
+
+from collections.abc import Hashable
+from dataclasses import replace as replace_data
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.errors import AnswerError, HistoryError, UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
+from . import grow_only_sets
+from .model import Adapted, Model, Step
+from .operation_names import functions, have_no_input, reworded
+from .step_kinds import kind_of
+from .values import canonical, same, show
+
+_CHANGES: Final = ("add", "remove")
+
+
+def adapt(model: Model, history: History) -> Adapted:
+    """The model for such a history. Raises AnswerError for a response that is no boolean."""
+    if kind_of(model) != "set":
+        raise UsageError("a set with remove or contains takes one initial value for all keys, as in [1,2]")
+    history = _with_booleans(history)
+    if have_no_input(history, {"remove", "contains"}):  # The keys are the elements, as in a map.
+        if "read" in functions(history) or any(each.key is None for each in history):
+            raise HistoryError("remove and contains name no element: say which field has it, with --fields input=NAME")
+        history = reworded(history, lambda each: replace(each, input=None))
+    whole = Model(
+        model.name,
+        {"read", "contains", *_CHANGES},
+        model.initial,
+        _step,
+        is_read=lambda each: each.f not in _CHANGES or (each.outcome == "ok" and each.output is False),
+        observes=_observes,
+        agrees=_agrees,
+        describe_state=model.describe_state,
+    )
+    if "read" in functions(history):
+        return Adapted(whole, history)
+    by_element = replace_data(whole, partition=_element, is_reset=lambda each: each.f in _CHANGES, blind=_blind)
+    elements = {(each.key, canonical(each.input)) for each in history}
+    are_apart = len({*map(_element, history)}) == len(elements)  # As partitions, 1 and 1.0 would be one element.
+    return Adapted(by_element if are_apart else whole, history)
+
+
+def _with_booleans(history: History) -> History:
+    """1 and 0 become true and false. Changes that always repeat their element have no response."""
+    completed = (each for each in history if each.outcome == "ok" and each.output is not None)
+    echoing = {*_CHANGES} - {each.f for each in completed if not same(each.input, each.output)}
+
+    def normalized(operation: Operation) -> Operation:
+        if operation.f == "read" or operation.outcome != "ok" or type(operation.output) is bool:
+            return operation
+        if operation.f in echoing or (operation.f in _CHANGES and operation.output is None):
+            return replace(operation, output=None)
+        if operation.output not in (0, 1):
+            what = f"operation {operation.index}: {operation.f} returns {show(operation.output)}, not true or false"
+            raise AnswerError(f"{what}: name its response with --fields output=NAME or --answers", operation.index)
+        return replace(operation, output=bool(operation.output))
+
+    return reworded(history, normalized)
+
+
+def _step(elements: frozenset[Hashable], operation: Operation) -> tuple[Step, ...]:
+    """A change returns whether it changed the set, or nothing."""
+    if operation.f == "read":
+        return ((elements, elements),)
+    element = canonical(operation.input)
+    if operation.f == "contains":
+        return ((element in elements, elements),)
+    after = elements | {element} if operation.f == "add" else elements - {element}
+    return (len(after) != len(elements), after), (None, after)
+
+
+def _agrees(response: Value, allowed: Hashable) -> bool:
+    return grow_only_sets.agrees(response, allowed) if isinstance(allowed, frozenset) else response is allowed
+
+
+def _observes(operation: Operation, mutator: Operation) -> bool:
+    return operation.f == "read" or (operation.output is not None and same(operation.input, mutator.input))
+
+
+def _element(operation: Operation) -> Value:
+    """The element, with the key of its set if there is one. Some recorders write the element as the key."""
+    if operation.key is None or operation.input is None:
+        return operation.input if operation.key is None else operation.key
+    return operation.key, operation.input
+
+
+def _blind(operation: Operation) -> Operation | None:
+    if operation.f in _CHANGES:
+        return replace(operation, output=None)
+    if operation.outcome != "ok":
+        return None
+    return replace(operation, f="add" if operation.output else "remove", output=None)

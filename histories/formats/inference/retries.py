@@ -1,0 +1,97 @@
+"""Finds a field that may identify the attempts of one request, and asks whether the store deduplicates them."""
+
+from collections.abc import Hashable, Sequence
+from functools import cached_property
+from typing import Any, Final
+
+from ...reading import field_option
+from ..application.retries import request_ids
+from ..field_names import names_transaction, suggested
+from ..rows.table import picked
+from ..vocabulary import ONLY_READING, parts_of, words
+from .glance import Glance
+from .qualifiers import is_known
+from .sample import Sample
+
+_NAME_PARTS: Final = words("request req rpc cmd command seq seqnum sequence serial idempotency idem dedup nonce")
+
+
+def ask_about_retries(sample: Sample) -> None:
+    """`append a seq=2`, twice by one client, may be one request. Under an unknown name, the outcomes must differ."""
+    draft = sample.draft
+    if draft.is_given("retry") or "txn" in sample.present:
+        return
+    records, free = _Records(sample), [each.name for each in sample.free()]
+    named = [each for each in (*free, *draft.having("id")) if _is_named(each)]
+    unnamed = [
+        each for each in free if not (suggested(each) or names_transaction(each) or is_known(sample.field(each)))
+    ]
+    for field in dict.fromkeys((*named, *unnamed)):
+        # In a short file, the counters of two clients may agree by chance. So the narrower scope comes first.
+        scopes = dict.fromkeys((tuple(dict.fromkeys((*draft.having("client"), field))), (field,)))
+        repeats = {scope: records.repeats(scope, must_differ=field not in named) for scope in scopes}
+        distinct = {count: scope for scope, count in reversed(repeats.items()) if count}
+        if not distinct:
+            continue
+        unused = [field] if field in named and field in free else []
+        choices = {"separate operations": {**field_option("retry"), **field_option("none", *unused)}}
+        for _, scope in sorted(distinct.items()):
+            choices[f"one request for each {'+'.join(scope)}"] = field_option("retry", *scope)
+        draft.ask(f"whether records with the same `{field}` are retries that the store applies once", choices)
+        draft.give("none", *unused)
+        return
+
+
+def guess_retries(glance: Glance) -> bool:
+    """Mirrors `ask_about_retries`: two invocations have `request_id=7`."""
+    ids = ([value for value, _ in glance.asked(field)] for field in glance.unused if _is_named(field))
+    return "txn" not in glance.kinds and any(len({*each}) < len(each) for each in ids)
+
+
+def _is_named(field: str) -> bool:
+    has_part = not _NAME_PARTS.isdisjoint(parts_of(field.rpartition(".")[2]))
+    return has_part or not suggested(field).keys().isdisjoint(("id", "index"))
+
+
+class _Records:
+    """All operations of the table, since a single retry can change the verdict."""
+
+    def __init__(self, sample: Sample) -> None:
+        self._sample, self._table, self._layout = sample, sample.table, sample.layout
+
+    def repeats(self, fields: Sequence[str], *, must_differ: bool) -> int:
+        """How many operations repeat the id of an earlier one; 0 if an id belongs to different changes."""
+        ids = picked(request_ids(self._table, fields), self._layout.asked)
+        first: dict[Hashable, int] = {}
+        count = 0
+        for kind, places in self._sample.kind_rows.items():
+            is_read = kind in ONLY_READING
+            for place in places:
+                if ids[place] is None or (earlier := first.setdefault((ids[place], is_read), place)) == place:
+                    continue
+                if not is_read and not self._is_same_request(earlier, place):
+                    return 0
+                ends_differently = self._endings[earlier] != self._endings[place]
+                count += (ends_differently and not must_differ) if is_read else (ends_differently or not must_differ)
+        return count
+
+    def _is_same_request(self, one: int, other: int) -> bool:
+        """`value` may hold the response, which an attempt that timed out lacks."""
+        values = {self._values[one], self._values[other]} - {None}
+        return self._requests[one] == self._requests[other] and len(values) < 2
+
+    @cached_property
+    def _requests(self) -> list[Any]:
+        return self._cells(self._layout.asked, "f", "key", "input", "expected", "new", "source", "target", "amount")
+
+    @cached_property
+    def _values(self) -> list[Any]:
+        return self._cells(self._layout.asked, "value")
+
+    @cached_property
+    def _endings(self) -> list[Any]:
+        outcomes = self._cells(self._layout.answered, "type", "outcome", "error", "unknown")
+        return [(outcome, end is None) for outcome, end in zip(outcomes, self._layout.completed, strict=True)]
+
+    def _cells(self, rows: Sequence[int | None], *meanings: str) -> list[Any]:
+        return picked(self._table.joined(self._sample.draft.having(*meanings)), rows)

@@ -1,0 +1,66 @@
+"""A history in one file for each client."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.bench.cli.checking import check_paths
+
+NOTATIONS = {
+    "jsonl": ("", '{{"client": {0}, "op": "{1}", "key": "{5}", "value": {2}, "start": {3}, "end": {4}}}\n'),
+    "csv": ("client,op,key,value,start,end\n", "{0},{1},{5},{2},{3},{4}\n"),
+    "anonymous.csv": ("op,key,value,start,end\n", "{1},{5},{2},{3},{4}\n"),
+    "events.jsonl": (
+        "",
+        '{{"process": {0}, "type": "invoke", "f": "{1}", "value": {6}, "time": {3}}}\n'
+        '{{"process": {0}, "type": "ok", "f": "{1}", "value": {2}, "time": {4}}}\n',
+    ),
+    "edn": (
+        "",
+        "{{:process {0} :type :invoke :f :{1} :value {7} :time {3}}}\n"
+        "{{:process {0} :type :ok :f :{1} :value {2} :time {4}}}\n",
+    ),
+}
+
+
+def write(folder: Path, found: int, notation: str = "jsonl", client: int = 2, key: str = "k", delay: int = 0) -> Any:
+    """Client 1 writes 5, the other one writes 6, and client 1 reads `found`."""
+    header, line = NOTATIONS[notation]
+    files = {
+        "a": [(1, "write", 5, 10, "k"), (1, "read", found, 50, "k")],
+        "b": [(client, "write", 6, 30 + delay, key), (client, "read", 6, 70 + delay, key)],
+    }
+    for name, rows in files.items():
+        lines = (
+            line.format(who, f, value, at, at + 5, on, *((value, value) if f == "write" else ("null", "nil")))
+            for who, f, value, at, on in rows
+        )
+        (folder / f"{name}.{notation}").write_text(header + "".join(lines))
+    return [str(folder)]
+
+
+@pytest.mark.parametrize("notation", NOTATIONS)
+@pytest.mark.parametrize(("found", "grades"), [(5, ["invalid", "valid"]), (6, ["valid", "invalid"])])
+def test_each_printed_option_gives_its_verdict(
+    notation: str, found: int, grades: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    paths = write(tmp_path, found, notation)
+    assert check_paths(paths, as_json=True) == 2
+    choices = json.loads(capsys.readouterr().out)["depends_on"]
+    assert {each["options"]: each["grade"] for each in choices} == {"--join": grades[0], "--no-join": grades[1]}
+    assert [check_paths(paths, join=join) for join in (True, False)] == [each == "invalid" for each in grades]
+
+
+@pytest.mark.parametrize("change", [{"client": 1}, {"key": "other"}, {"delay": 100}])
+def test_independent_histories_raise_no_question(change: dict[str, Any], tmp_path: Path) -> None:
+    assert check_paths(write(tmp_path, 5, **change)) == 0
+
+
+def test_an_equal_verdict_raises_no_question(tmp_path: Path) -> None:
+    assert check_paths(write(tmp_path, 7)) == 1
+
+
+def test_files_may_number_their_clients_alike(tmp_path: Path) -> None:
+    assert check_paths(write(tmp_path, 6, "events.jsonl", client=1, delay=22), join=True) == 0
