@@ -8,6 +8,7 @@ from msgspec import Struct
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 
+from .crash_text import split_log
 from .times import TimeFormat
 from .words import clipped, counted, duration, plain
 
@@ -104,7 +105,9 @@ def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
 
 def violation_lines(violation: "Violation") -> Iterator[Line]:
     """The violation, its evidence, and the answers that would have been right."""
-    yield Line(f"{violation.heading}: {plain(violation.sentence, 1_000)}", "bad")
+    message, log = split_log(violation.sentence) if violation.kind == "crash" else (violation.sentence, [])
+    yield Line(f"{violation.heading}: {plain(message, 1_000)}", "bad")
+    yield from (Line(f"    {plain(text, 1_000)}") for text in log)
     yield from (_evidence_line(text) for text in (*violation.evidence, violation.expected) if text)
 
 
