@@ -1,9 +1,9 @@
 """The few lines that the terminal shows of one run by default: one counterexample, its key events, and the verdict."""
 
-import re
 from collections.abc import Callable, Sequence, Set
 from typing import Final
 
+from .crash_text import with_fatal_line
 from .record import EXACT_REPLAY, RunRecord
 from .story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
@@ -33,7 +33,8 @@ def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
     elif violation.kind == "check":
         reason = f"{violation.heading} failed"
     elif violation.kind in ("crash", "checker", "liveness"):
-        reason = clipped(plain(_without_trace(violation.title.partition("; ")[0]), 1_000), 160)
+        title = with_fatal_line(violation.title) if violation.kind == "crash" else violation.title
+        reason = clipped(plain(title.partition("; ")[0], 1_000), 160)
     else:
         reason = violation.kind + ("" if violation.key is None else f" on key {violation.key}")
         is_named = violation.found_by == "linearizable" and violation.kind != "not linearizable"
@@ -119,14 +120,3 @@ def _without(lines: Sequence[Line], cut: Set[int]) -> list[Line]:
 
 def _more_warnings(count: int, noun: str) -> list[Line]:
     return [Line(f"{counted(count, noun)}: see the report, or run with -v", "unsure")] if count else []
-
-
-def _without_trace(title: str) -> str:
-    """Python names its exception after the trace, where a short line would cut it off.
-
-    >>> _without_trace('n1 ended by itself, with code 1: File "a.py", line 7 | seek(n) | OSError: [Errno 22] Invalid')
-    'n1 ended by itself, with code 1: OSError: [Errno 22] Invalid'
-    """
-    ending, _, log = title.partition(": ")
-    last = log.rpartition(" | ")[2]
-    return f"{ending}: {last}" if re.match(r"[\w.]*(Error|Exception)(:|$)", last) else title
