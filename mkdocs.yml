@@ -52,6 +52,7 @@ nav:
       - reference/models.md
       - reference/histories.md
       - reference/results.md
+      - reference/external-traces.md
   - Explanation:
       - explanation/concepts.md
       - explanation/coming-from.md

@@ -79,7 +79,7 @@ class Follower:
         if any(since <= time <= self.until for time in cut_at):
             lines.append("Of some large transfers or writes, only the first bytes were searched.")
         value, begun = show(written(write), 40), self._at(since)
-        heading = f"Search for the bytes of {value} ({client}: {keyed_request(write)} at {begun})"
+        heading = f"Bytes of {value}, from {client}'s {keyed_request(write)} at {begun}"
         return Trail(heading, tuple(lines)), sightings
 
     @cached_property

@@ -1,6 +1,7 @@
 """Payloads as text, and the trail of a value."""
 
 import codecs
+import struct
 from random import Random
 
 import pytest
@@ -57,6 +58,7 @@ def test_a_struct_of_small_numbers_is_shown_as_integers(data: bytes, text: str) 
 def test_a_long_payload_shows_the_place_of_the_value() -> None:
     for place in range(200):
         assert "157" in shown(b"." * place + b"157" + b"." * (200 - place), 60, place)
+        assert str(place) in as_integers(struct.pack("<200i", *range(200)), 150, 4 * place).split()
 
 
 def test_short_text_can_be_read_back_and_cannot_steer_a_terminal() -> None:

@@ -11,6 +11,7 @@ from ...named_values import named_by, words_of
 from ...record import Finding
 from ...traffic.chains import REACTION, Chains
 from ...traffic.conflicts import writes
+from ...traffic.exchanges import Exchange
 from ...traffic.selection import Selection
 from ...traffic.wording import request_text
 from ...words import clipped, counted
@@ -83,15 +84,24 @@ def _selection(observed: Observed, failed: Finding) -> Selection:
 def _requests(observed: Observed, selection: Selection) -> Selected:
     """An immediate response is part of its request's row."""
     network = observed.network
-    for index, exchange in enumerate(selection.chosen):
+    side_effects = [each for each in selection.work if each.client in observed.servers.names and _may_write(each)]
+    # Without an id, the selection starts with the statements that race, and their reads matter as much.
+    important = list(dict.fromkeys((*(side_effects if selection.named else ()), *selection.chosen)))[:MOST_IMPORTANT]
+    for exchange in selection.chosen:
         reason = "related request" if exchange in selection.work else "read by the check"
-        key = Key(reason, IMPORTANT if index < MOST_IMPORTANT else RELEVANT)
+        key = Key(reason, IMPORTANT if exchange in important else RELEVANT)
         request, *responses = exchange.last_pieces
         yield from ((ref, key) for ref in network.refs_of(request))
         if responses and network.immediate_response(request) is None:
-            is_acknowledgement = (exchange.is_http or writes(exchange)) and not exchange.is_disturbed
+            is_acknowledgement = _may_write(exchange) and not exchange.is_disturbed
             key = Key(reason, CONTEXT) if is_acknowledgement else key
             yield from ((ref, key) for ref in network.refs_of(responses[0]))
+
+
+def _may_write(exchange: Exchange) -> bool:
+    if exchange.request and exchange.is_http:
+        return exchange.request.verb not in ("GET", "HEAD")
+    return writes(exchange)
 
 
 def _fields(selection: Selection) -> Iterator[Field]:

@@ -15,7 +15,7 @@ from ...traffic.transfer import Transfer
 from ...violation import Violation
 from ...words import NO_CONNECTION, clipped, encodable, printable
 from ..history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
-from ..rows import row_of
+from ..rows import file_text, row_of
 from ..schema import FORMAT, Event, Field, Key, Message, Node, Send, Trace, Window
 from . import refs
 from .conclusions import conclusions_of
@@ -96,7 +96,7 @@ class TraceBuilder:
                 continue
             event = self._events[id]
             if isinstance(subject, FileCall):
-                entry = Entry(time, "file", subject.server, row_of(event).label, event.files[0].data)
+                entry = Entry(time, "file", subject.server, file_text(event.files[0]), event.files[0].data)
             else:
                 message = event.message or event.sends[0].message
                 entry = Entry(time, "transfer", subject.dst, row_of(event).label, message.data, subject.src)
@@ -130,6 +130,8 @@ class TraceBuilder:
                 return _role_event(subject, observed.previous_roles[subject])
             case LogLine():
                 return _log_event(subject, is_reported=ref.stage == "report")
+            case Finding(is_check=True):  # It concerns the whole application, whichever server its record names.
+                return replace(finding_event(subject), node="")
             case Finding():
                 return finding_event(subject)
             case Crash():

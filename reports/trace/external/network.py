@@ -83,6 +83,8 @@ class Network:
         message, details = self._message(transfer, offset, words), dict(self._details(transfer))
         if ref.stage == "send":
             sends = (Send(transfer.dst, message),)
+            if transfer.is_late:
+                details["delayed by a fault"] = duration(transfer.arrived - transfer.sent)
             return Event(id=0, time=ref.time, kind="send", node=transfer.src, sends=sends, details=details)
         response, delay = self.immediate_response(transfer), ref.time - transfer.sent
         if response is not None:
@@ -113,8 +115,6 @@ class Network:
         return Message(data=clipped("; ".join(texts), LONGEST), connection=str(transfer.connection), is_decoded=True)
 
     def _details(self, transfer: Transfer) -> Iterator[tuple[str, str]]:
-        if transfer.is_late and transfer not in self._undelivered:
-            yield "delayed by a fault", duration(transfer.arrived - transfer.sent)
         for exchange in self._decoded.get(transfer, ())[-1:]:
             if exchange.request is None:
                 continue
@@ -168,7 +168,7 @@ def file_event(call: FileCall, offset: int) -> Event:
 
 
 def _payload(carrier: Transfer | FileCall, offset: int) -> str:
-    text = as_integers(carrier.data, LONGEST) or shown(carrier.data, LONGEST, offset)
+    text = as_integers(carrier.data, LONGEST, offset) or shown(carrier.data, LONGEST, offset)
     return f"{text} …" if len(carrier.data) < carrier.size else text
 
 
