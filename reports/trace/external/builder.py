@@ -58,8 +58,8 @@ class TraceBuilder:
     def trace(self) -> Trace:
         observed, window, violation = self._observed, self._context.window, self._observed.run.violation
         failure = self._ids.get(observed.failure_ref) if observed.failure_ref else None
-        nearby = {id for id in self._context.nearby() if failure is not None and id < failure}
         causes = dict(self._causes())
+        nearby = set() if failure is None else self._nearby(failure, causes)
         receipts = {cause: (id,) for id, cause in causes.items()}
         events = tuple(
             replace(
@@ -141,6 +141,12 @@ class TraceBuilder:
             case Entry():
                 return _excerpt_event(subject)
         raise TypeError(f"no event for {subject!r}")
+
+    def _nearby(self, failure: int, causes: Mapping[int, int]) -> set[int]:
+        """Omits responses that their request's row shows, and an application's traffic before the related requests."""
+        first = 0 if self._highlights.focus is None else min(self._ids.get(ref, failure) for ref in self._keys)
+        ids = {id for id in self._context.nearby() if first <= id < failure}
+        return ids - {id for id, cause in causes.items() if cause in ids and self._events[cause].kind == "deliver"}
 
     def _causes(self) -> Iterator[tuple[int, int]]:
         """Pairs of a delivery and the event that sent its message, and of a completion and its invocation."""

@@ -87,8 +87,6 @@ class Network:
                 details["delayed by a fault"] = duration(transfer.arrived - transfer.sent)
             return Event(id=0, time=ref.time, kind="send", node=transfer.src, sends=sends, details=details)
         response, delay = self.immediate_response(transfer), ref.time - transfer.sent
-        if response is not None:
-            details["response time"] = duration(response.sent - ref.time)
         return Event(
             id=0,
             time=ref.time,
