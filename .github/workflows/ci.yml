@@ -13,6 +13,7 @@ jobs:
         step: [test, slow, real_time]
         include:
           - {python: "3.11", step: lint}
+          - {python: "3.11", step: front_end}
           - {python: "3.11", step: docs}
           - {python: "3.11", step: servers}
           - {python: "3.11", step: containers}
