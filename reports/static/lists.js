@@ -52,7 +52,7 @@ async function copyCommand(button, command) {
     prompt("Copy this command:", command); // Pages that are served to another machine have no clipboard access.
     return;
   }
-  const label = button.dataset.label ?? button.innerText;
+  const label = button.dataset.label ?? button.textContent;
   button.dataset.label = label;
   button.textContent = "Copied";
   setTimeout(() => button.replaceChildren(label), 1500);

@@ -130,6 +130,8 @@ def test_the_source_marks_executed_lines_and_lists_their_events(viewer: Viewer) 
     viewer.tab("State")
     viewer.find(".location", "store.py:13").click()
     assert viewer.texts(".target .note") == ["Copy → s2"]
+    viewer.find(".details button", "on_put").click()
+    assert viewer.texts(".target .line-number") == ["10"]
     viewer.find("[aria-label=Function]").select_option(label="Store.on_tick")
     assert viewer.texts(".executed") == []
     viewer.find(".line button", "200×").click()
@@ -159,6 +161,15 @@ def test_a_field_has_a_history(viewer: Viewer) -> None:
     assert viewer.texts(".watch span") == ["s1 0", "s2 190"]
     viewer.find(".panel button", "Earlier changes").click()
     assert viewer.selected < TICKS[170]
+
+
+def test_the_cluster_panel_has_the_faults_roles_and_logs_of_the_moment(viewer: Viewer) -> None:
+    viewer.select(READ)
+    viewer.tab("Cluster")
+    assert viewer.texts(".panel .tag") == ["leader"]
+    assert viewer.texts(".entry") == [f"5.0partition {MARKUP}", "20.0stored x", f"100.0{MARKUP}"]
+    viewer.find(".entry button", "20.0").click()
+    assert viewer.selected == PUT
 
 
 def test_the_overview_selects_and_zooms(viewer: Viewer) -> None:
@@ -276,7 +287,7 @@ def test_markup_stays_text(viewer: Viewer) -> None:
 def test_a_redacted_report_keeps_its_events(blank: Viewer) -> None:
     blank.open(redacted_page(page_of(traced_run())))
     assert (blank.rows, blank.press("ArrowLeft")) == (KEY_EVENTS, GET)
-    assert blank.find(".panels").count() == 0
+    assert blank.texts(".panels [role=tab]") == ["Cluster"]
 
 
 def test_both_widths_and_colour_schemes(viewer: Viewer) -> None:

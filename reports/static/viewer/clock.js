@@ -9,29 +9,26 @@ export class Clock {
   /** @param {RunData} data */
   constructor(data) {
     const length = data.span[1] - data.span[0];
-    const isLong = length >= 10 * SECOND;
     this.origin = data.origin;
     /** A history file may have dates or plain numbers. They are shown as they are in the file. */
     this.labels = data.time_labels && new Map(data.time_labels);
-    this.unit = isLong ? "s" : "ms";
-    this.scale = isLong ? SECOND : MILLISECOND;
-    this.digits = isLong || length < MILLISECOND ? 4 : 1;
+    this.digits = length < 10 * MILLISECOND ? 3 : 1;
   }
 
   /** The title of a column of times. */
   get heading() {
-    return this.labels ? "Time" : this.unit;
+    return this.labels ? "Time" : "ms";
   }
 
   /** @param {number} time */
   number(time) {
     if (this.labels) return this.labels.get(time) ?? "";
-    return ((time - this.origin) / this.scale).toFixed(this.digits);
+    return ((time - this.origin) / MILLISECOND).toFixed(this.digits);
   }
 
   /** @param {number} time */
   text(time) {
-    return this.labels ? this.number(time) : `${this.number(time)} ${this.unit}`;
+    return this.labels ? this.number(time) : `${this.number(time)} ms`;
   }
 
   /**
@@ -53,8 +50,9 @@ export class Clock {
     }
     const power = 10 ** Math.floor(Math.log10(least));
     const step = power * ([1, 2, 5].find((digit) => digit * power >= least) ?? 10);
+    const [scale, unit] = step >= SECOND ? [SECOND, "s"] : [MILLISECOND, "ms"];
     for (let count = Math.ceil((start - this.origin) / step); count * step < end - this.origin; count++) {
-      ticks.push({ time: this.origin + count * step, text: `${(count * step) / this.scale} ${this.unit}` });
+      ticks.push({ time: this.origin + count * step, text: `${(count * step) / scale} ${unit}` });
     }
     return ticks;
   }

@@ -38,12 +38,13 @@ export function eventDetails(store, event) {
     ["Event", [event.text && element(isFailure ? "div.bad" : "div", {}, event.text)]],
     ["Raised", errors.map((error) => element("div.bad", {}, error))],
     ["Message", event.message ? messageLines(event.message) : []],
-    [event.sender ? "Sent" : "Cause", [causeLine(store, event)]],
+    [event.sender ? "Sent by" : "Cause", [causeLine(store, event)]],
     ["Operation", operationLines(store, event)],
     ["Role", [event.previous_role !== undefined && `${event.previous_role || "none"} → ${event.role || "none"}`]],
-    ["Changes", orNone(changes.flatMap(byField).map((change) => changeLine(store, node, change)))],
+    ["Changes", orNone(orderedChanges(store, changes).map((change) => changeLine(store, node, change)))],
     ["Sends", orNone(sends.map((send) => sendLine(store, event, send)))],
     ["Disk", [...files.map((file) => fileLine(store, file)), event.synced && "sync requested"]],
+    ["Calls", callLinks(store, event)],
   ];
   for (const [label, text] of Object.entries(details)) sections.push([label, [text]]);
   sections.push(["Key event", [event.key?.reason && soft(event.key.reason)]]);
@@ -67,9 +68,34 @@ export function fieldLink(store, node, path, text) {
   return link(text, () => store.update({ field: { node, path }, panel: "field" }), "Show the history of this field");
 }
 
+/**
+ * The changes field by field: first those of the counterexample's keys, and last those of subnodes and the disk.
+ * @param {Store} store
+ * @param {Change[]} changes
+ */
+function orderedChanges({ run }, changes) {
+  const rank = (/** @type {Change} */ { path }) => {
+    if (path.some((segment) => run.keySegments.includes(segment))) return 0;
+    return path[0] === "disk" || path[1]?.includes("/") ? 2 : 1;
+  };
+  return changes.flatMap(byField).sort((a, b) => rank(a) - rank(b));
+}
+
+/** @param {Store} store @param {TraceEvent} event */
+function callLinks(store, { code = [] }) {
+  return code.flatMap((call, position) => {
+    const { name, first_line: line } = store.run.functions[call.function];
+    const show = () => store.update({ panel: "source", location: { function: call.function, line } });
+    return [position > 0 && ", ", link(name.slice(name.lastIndexOf(".") + 1), show, name)];
+  });
+}
+
 /** @param {Message} message */
 function messageLines(message) {
-  const facts = [message.size !== undefined && counted(message.size, "byte"), message.connection];
+  const facts = [
+    message.size !== undefined && counted(message.size, "byte"),
+    message.connection && `connection ${message.connection}`,
+  ];
   return [expandable("div", messageText(message), 4 * SHORT_VALUE), soft(facts.filter(Boolean).join(", "))];
 }
 
@@ -79,7 +105,7 @@ function causeLine(store, event) {
   const time = event.sent ?? cause?.time;
   if (time === undefined) return undefined;
   const origin = cause
-    ? link(`${cause.node ?? cause.place}: ${cause.label}`, () => store.select(cause), "Go to the cause")
+    ? link(`${cause.node ?? cause.place} in #${cause.id} ${cause.label}`, () => store.select(cause), "Go to the cause")
     : event.sender;
   return element("div", {}, origin, time < event.time && soft(` ${durationText(event.time - time)} earlier`));
 }
@@ -87,7 +113,9 @@ function causeLine(store, event) {
 /** @param {Store} store @param {TraceEvent} event */
 function operationLines(store, event) {
   const events = store.run.eventsByOperation.get(event.operation ?? -1) ?? [];
-  const ends = events.filter((end) => end !== event && (end.kind === "invoke" || end.kind === "complete"));
+  const ends = events.filter(
+    (end) => end !== event && end.id !== event.cause && (end.kind === "invoke" || end.kind === "complete"),
+  );
   return ends.map((end) => {
     const when = soft(` ${end.kind}d ${store.run.clock.text(end.time)}`);
     const name = link(end.label, () => store.select(end));
@@ -113,6 +141,7 @@ function fileLine(store, file) {
     "div",
     {},
     sourceLink(store, file.at),
+    file.interrupted && element("span.bad", {}, "interrupted "),
     file.lost && element("span.bad", {}, "lost "),
     `${file.call} ${file.path}`,
     file.new_path && ` → ${file.new_path}`,

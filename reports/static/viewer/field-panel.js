@@ -74,8 +74,7 @@ export function mountWatch(bar, store) {
  * @param {Run} run
  */
 function keyPath(run) {
-  const segments = (run.trace.keys ?? []).flatMap((key) => [`.${key}`, `[${JSON.stringify(key)}]`]);
   const writers = run.servers.flatMap((node) => run.states.writers.get(node) ?? []);
   const changes = writers.flatMap((event) => event.changes ?? []);
-  return changes.find(({ path }) => path[0] === "memory" && segments.includes(path[path.length - 1]))?.path;
+  return changes.find(({ path }) => path[0] === "memory" && run.keySegments.includes(path[path.length - 1]))?.path;
 }

@@ -50,7 +50,8 @@ export function matches(text, search) {
 }
 
 /** @param {Message} message */
-export function messageText({ type = "", fields = {}, data = "" }) {
+export function messageText({ type = "", fields = {}, data = "", is_decoded }) {
+  if (is_decoded) return data;
   const content = Object.entries(fields).map(([name, value]) => `${name}=${valueText(value)}`);
   return [type, ...content, data].join(" ").trim();
 }

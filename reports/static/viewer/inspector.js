@@ -1,5 +1,6 @@
 // The pane beside the event table: the details of the selected event, and below them its source and state.
 
+import { clusterPanel } from "./cluster-panel.js";
 import { eventDetails, eventTitle } from "./details.js";
 import { element, fill, placeholder } from "./dom.js";
 import { fieldPanel } from "./field-panel.js";
@@ -34,6 +35,8 @@ export function mountInspector(inspector, store) {
   const panels = [];
   if (run.functions.length > 0) panels.push(sourcePanel(store));
   if (run.states.windows.length > 0) panels.push(statePanel(store), fieldPanel(store));
+  inspector.classList.toggle("narrow", panels.length === 0);
+  if (run.servers.length > 0) panels.push(clusterPanel(store));
   if (panels.length > 0) mountPanels(inspector, store, panels);
 }
 

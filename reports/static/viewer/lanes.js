@@ -82,7 +82,7 @@ export class Lanes {
     const simultaneous = this.run.eventsByTime.get(event.time) ?? [event];
     for (const { nodes } of this.#lanes) {
       const x = this.#x(nodes[0]);
-      const turn = simultaneous.find((other) => changesStatus(other, nodes[0])) ?? simultaneous[0];
+      const turn = simultaneous.findLast((other) => changesStatus(other, nodes[0])) ?? simultaneous[0];
       const above = event.index > turn.index ? event.time : event.time - 1;
       const below = event.index >= turn.index ? event.time : event.time - 1;
       svg.append(path(`lane ${this.#status(nodes, above)}`, `M${x} 0v${MIDDLE}`));

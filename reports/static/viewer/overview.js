@@ -92,6 +92,7 @@ export class Overview {
       ((this.#share(end) - this.#share(start)) * width) / LETTER_WIDTH;
     const inside = letters(bar.start, bar.end);
     const before = letters(track[track.indexOf(bar) - 1]?.end ?? -Infinity, bar.start);
+    drawn.classList.toggle("wide", inside > 1);
     const needed = bar.text.length + 1;
     if (bar.operation !== undefined && inside < needed && before > needed + 2) drawn.dataset.label = bar.text;
     else if (inside > Math.min(needed, 7)) drawn.append(bar.text);

@@ -41,6 +41,7 @@ export class Run {
     this.eventsByTime = groupBy(this.events, (event) => event.time);
     this.killsAndStarts = events.filter((event) => event.kind === "kill" || event.kind === "start");
     this.effects = groupBy(this.events, (event) => event.cause);
+    this.keySegments = (data.trace.keys ?? []).flatMap((key) => [`.${key}`, `[${JSON.stringify(key)}]`]);
     this.failure = this.event(data.trace.failure);
 
     /**

@@ -37,7 +37,8 @@ export function sourcePanel(store) {
     fill(pane, listings);
     const focused = listings[shown.findIndex((call) => call.function === location?.function)];
     pane.scrollTop = focused?.offsetTop ?? 0;
-    reveal(pane, pane.querySelector(".target"));
+    if (location && location.line > functions[location.function].first_line)
+      reveal(pane, pane.querySelector(".target"));
   }
   return { name: "source", title: "Source", control: chooser, draw };
 }

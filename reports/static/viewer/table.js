@@ -23,6 +23,7 @@ export class EventTable {
     this.heading = element("div.columns");
     this.body = element("div.event-rows", { role: "listbox", "aria-label": "Events" });
     fill(pane, this.heading, this.body);
+    pane.classList.toggle("payloads", store.run.functions.length === 0);
     this.#layOut();
     store.subscribe(["rows"], () => this.#redraw());
     store.subscribe(["selection", "filter", "range"], () => this.#showSelection());
@@ -65,9 +66,9 @@ export class EventTable {
     const top = this.store.rowOf(this.store.view.selection.event) * ROW_HEIGHT;
     const height = this.pane.clientHeight - this.body.offsetTop;
     const current = this.pane.scrollTop;
-    const nearest = Math.min(Math.max(current, top + 2 * ROW_HEIGHT - height), top - ROW_HEIGHT);
-    const isJump = Math.abs(nearest - current) > ROW_HEIGHT;
-    this.pane.scrollTop = isJump ? top - height / 2 : nearest;
+    const nearest = Math.min(Math.max(current, top + 4 * ROW_HEIGHT - height), top - ROW_HEIGHT);
+    const isJump = top < current - ROW_HEIGHT || top > current + height;
+    this.pane.scrollTop = isJump ? top - 0.7 * height : nearest;
     this.#draw();
   }
 

@@ -7,7 +7,14 @@ export type Path = string[];
 export type Location = { function: number; line: number };
 export type SourceFunction = { file: string; name: string; first_line: number; source?: string[] };
 export type Call = { function: number; lines: number[]; depth?: number };
-export type Message = { type?: string; fields?: Fields; data?: string; size?: number; connection?: string };
+export type Message = {
+  type?: string;
+  fields?: Fields;
+  data?: string;
+  size?: number;
+  connection?: string;
+  is_decoded?: boolean;
+};
 export type Send = { to: string; message: Message; receipts?: number[]; at?: Location };
 export type Change = { path: Path; action: "set" | "delete" | "append"; before?: Value; after?: Value; at?: Location };
 export type TraceNode = { name: string; kind: "server" | "client"; group?: string };
@@ -22,6 +29,7 @@ export type FileCall = {
   size?: number;
   data?: string;
   lost?: boolean;
+  interrupted?: boolean;
   at?: Location;
 };
 
