@@ -236,6 +236,8 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
     else:
         if shown.violation is not None:
+            if shown.violation.name not in shown.violation.heading:
+                yield Line(f"Failure: {shown.violation.name}", "strong")
             yield from violation_lines(shown.violation)
             yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
         yield from place_lines(shown.record)

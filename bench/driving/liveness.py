@@ -172,6 +172,11 @@ class AnyClientProbes:
         self._again: dict[int, int] = {}
         self._f = self._refused = ""
 
+    @property
+    def reason(self) -> str:
+        """As for `Probes`."""
+        return self._f + alike(self._refused)
+
     def next(self, context: Context) -> Step:
         if self.missed or self._passed == len(self._probes):
             return DONE
