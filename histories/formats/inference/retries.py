@@ -4,7 +4,7 @@ from collections.abc import Hashable, Sequence
 from functools import cached_property
 from typing import Any, Final
 
-from ...reading import field_option
+from ...reading import Options, field_option
 from ..application.retries import request_ids
 from ..field_names import names_transaction, suggested
 from ..rows.table import picked
@@ -34,7 +34,9 @@ def ask_about_retries(sample: Sample) -> None:
         if not distinct:
             continue
         unused = [field] if field in named and field in free else []
-        choices = {"separate operations": {**field_option("retry"), **field_option("none", *unused)}}
+        choices: dict[str, Options] = {
+            "separate operations": {**field_option("retry"), **field_option("none", *unused)}
+        }
         for _, scope in sorted(distinct.items()):
             choices[f"one request for each {'+'.join(scope)}"] = field_option("retry", *scope)
         draft.ask(f"whether records with the same `{field}` are retries that the store applies once", choices)
