@@ -248,7 +248,9 @@ def _shown(result: RunResult) -> Iterator[str]:
     lines = list(run_lines(record, result.verdicts, result.history))
     violation = violation_of(result) if len(lines) > ROWS else None
     if violation is not None:
-        lines[1:] = (printable(line.text) for line in counterexample(record, violation, ROWS - 1, lambda _: 1))
+        lines[1:] = (
+            printable(line.text) for line in counterexample(record, violation, ROWS - 1, lambda _: 1, width=120)
+        )
     yield from lines
 
 
