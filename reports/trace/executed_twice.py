@@ -17,7 +17,7 @@ from ..words import name
 from .index import Index
 from .schema import Change, Event, Json
 from .state import field_changes
-from .values import encode, has_key
+from .values import encode, has_key, words_in
 
 MOST: Final = 200
 """The number of operations before the failure that are examined."""
@@ -51,7 +51,7 @@ def _effects(
             if operation.f == "swap" and not _moves_value(change, writes):
                 continue
             others = (each for each in writes if each is not operation and each.invoked <= event.time)
-            if event.id in requests or not any(_may_cause(change, each) for each in others):
+            if event.id in requests or (operation.f != "txn" and not any(_may_cause(change, each) for each in others)):
                 yield event, change
 
 
@@ -66,7 +66,8 @@ def _on_one_server(
             is_relative = change.action == "set" and operation.f not in WRITERS
             is_reverted = is_relative and change.before == its_change.before
             between = index.at(event.node, first.id + 1, event.id - 1)
-            if not is_reverted and not any(_loses(each, change.path) for each in between):
+            is_other_step = operation.f == "txn" and first.message != event.message
+            if not is_reverted and not is_other_step and not any(_loses(each, change.path) for each in between):
                 yield first, event
         earlier[change.path] = event, change
 
@@ -99,6 +100,8 @@ def _is_effect(change: Change, operation: Operation) -> bool:
             continue
         if operation.f == "append" and isinstance(after, str) and isinstance(value, str):
             is_effect = after == f"{before or ''}{value}"
+        elif operation.f == "txn":  # A store of versions wraps the value.
+            is_effect = _is_at(change, key) and words_in(value) <= words_in(after)
         elif change.action == "append" or (before is UNSET and after == [value]):
             is_effect = after == [value]
         elif operation.f == "transfer" and before is UNSET:  # The account had its opening balance.

@@ -1,10 +1,11 @@
 """The operations and the keys that a failure is about. The selection of key events starts from them."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.nemesis.family import KILLS
 
 from ..failure import failure_of
 from ..judged_run import JudgedRun
@@ -16,6 +17,7 @@ from ..words import name
 from .values import encode, words_in
 
 MOST_OTHERS: Final = 6
+_BLOCKING: Final = frozenset({"partition", "messages.loss", "messages.hold", "links.hold", "old-messages", *KILLS})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,6 +33,8 @@ class Focus:
     keys: tuple[str, ...] = ()
     source: Crash | Finding | None = None
     stalled_since: int | None = None
+    blocking_faults: frozenset[int] = frozenset()
+    """The units of the faults that have had an effect, and can drop or hold a message."""
 
     @property
     def operations(self) -> tuple[Operation, ...]:
@@ -39,6 +43,11 @@ class Focus:
 
 def focus_of(run: JudgedRun) -> Focus:
     """The focus of a failed run."""
+    blocking = frozenset(effect.unit for effect in run.record.effects if effect.count and effect.family in _BLOCKING)
+    return replace(_of_failure(run), blocking_faults=blocking)
+
+
+def _of_failure(run: JudgedRun) -> Focus:
     failure, record, operations = failure_of(run), run.record, run.history.operations
     assert failure is not None
     source = failure.source if isinstance(failure.source, Crash | Finding) else None

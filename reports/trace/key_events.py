@@ -200,9 +200,13 @@ class _Selection:
         return self._handler is not None and self._handler.node == node
 
     def _changes_key(self, change: Change) -> bool:
-        if change.path in self._shard_paths or has_key(change.path[1:], self._focus.keys):
+        keys = self._focus.keys
+        if change.path in self._shard_paths or any(_is_key(segment, keys) for segment in change.path[1:]):
             return True
-        return any(_has_entry(value, self._focus.keys) for value in (change.before, change.after))
+        # A name on disk often has a prefix, as in `value/x`. A number there is mostly a position in a log.
+        if change.is_on_disk and has_key(change.path[1:], [key for key in keys if not key.isdigit()]):
+            return True
+        return _has_entry(change.before, keys) or _has_entry(change.after, keys)
 
     def _removes_key(self, change: Change) -> bool:
         return has_key(change.before, self._focus.keys) and not has_key(change.after, self._focus.keys)
@@ -277,21 +281,30 @@ class _Selection:
                 self._add(islice(self._index.causes(event), 1), RELEVANT, "caused a leader change")
 
     def _select_faults(self, involved: Collection[str]) -> None:
-        """The last faults that hit the involved nodes. Those that were active at a selected loss come first."""
-        selected = [self._index.by_id[id] for id, key in self._keys.items() if key.rank <= IMPORTANT]
-        since = min(event.id for event in selected)
+        """The faults that may be behind the best events so far, and then the last faults at the involved nodes."""
+        best = [self._index.by_id[id] for id, key in self._keys.items() if key.rank <= IMPORTANT]
         of_faults = [each for each in self._events if each.fault is not None or each.kind in ("fault", "heal")]
         starts = [event for event in of_faults if event.kind == "fault"]
-        hits = [each for each in starts if not {*each.targets}.isdisjoint(involved) or not each.targets]
-        for start in starts:
-            events = _fault_events(of_faults, start.fault)
-            end = events[-1].id if events[-1].kind in ("heal", "start", "resume") else self._last
-            drops = (each for each in selected if each.kind in ("drop", "hold") and start.id < each.id < end)
-            if any(each.node in start.targets for each in drops) or any(each.fault == start.fault for each in selected):
-                self._add(events, IMPORTANT, "fault")
-            elif start in hits[-MOST_FAULTS:] or start in starts[-LAST:]:
-                is_recent = end >= since and start in hits[-2:]
-                self._add(events, IMPORTANT if is_recent else RELEVANT if end >= since else CONTEXT, "fault")
+        faults = [(start, _fault_events(of_faults, start.fault)) for start in starts]
+        linked = [events for start, events in faults if any(self._is_linked(each, start, events) for each in best)]
+        for events in linked:
+            self._add(events, IMPORTANT, "fault")
+        hits = [events for start, events in faults if not start.targets or not {*start.targets}.isdisjoint(involved)]
+        first = min(event.id for event in best)
+        for age, events in enumerate(reversed(hits[-MOST_FAULTS:])):
+            rank = IMPORTANT if age + len(linked) < 2 else RELEVANT
+            self._add(events, rank if self._end_of(events) >= first else CONTEXT, "fault")
+        for _, events in faults[-LAST:]:
+            self._add(events, CONTEXT, "fault")
+
+    def _is_linked(self, event: Event, start: Event, fault_events: Sequence[Event]) -> bool:
+        """Whether the event is part of the fault, or a message that was lost while the fault could lose it."""
+        if event.kind in ("drop", "hold") and start.fault in self._focus.blocking_faults:
+            return event.node in start.targets and start.id < event.id < self._end_of(fault_events)
+        return event.fault == start.fault
+
+    def _end_of(self, fault_events: Sequence[Event]) -> int:
+        return fault_events[-1].id if fault_events[-1].kind in ("heal", "start", "resume") else self._last
 
     def _look_at(self) -> tuple[int, ...]:
         """The event that produced the failure, then exceptions and the best state changes of servers."""
@@ -335,11 +348,15 @@ def _field(change: Change) -> tuple[str, ...]:
     return (*change.path[:2], *(segment for segment in change.path[2:3] if segment.startswith(".")))
 
 
+def _is_key(segment: str, keys: Sequence[str]) -> bool:
+    return segment.removeprefix("[b'").strip(".[]'\"") in keys
+
+
 def _has_entry(value: object, keys: Sequence[str]) -> bool:
     """Whether nested mappings have an entry for one of the keys."""
     if not isinstance(value, dict) or "$" in value:
         return False
-    return has_key(list(value), keys) or any(_has_entry(item, keys) for item in value.values())
+    return any(_is_key(segment, keys) or _has_entry(item, keys) for segment, item in value.items())
 
 
 def _is_boot(event: Event) -> bool:

@@ -40,7 +40,7 @@ def field_changes(change: Change) -> Iterator[Change]:
     if _is_record(before) and _is_record(after) and before.keys() == after.keys() and before.get("$") == after.get("$"):
         keys = [key for key in before if before[key] != after[key]]
     else:
-        whole = after if before is UNSET else before if after is UNSET else None
+        whole = after if before is UNSET else before if after is UNSET else {}
         keys = list(whole) if _is_record(whole) and "$" not in whole else []
     if not keys:
         yield change

@@ -1,8 +1,10 @@
 """The key events of a failure include the events that explain it, and reruns add labelled conclusions."""
 
+from types import SimpleNamespace
+
 import pytest
 from oracles.trace_reader import assert_recorded
-from seed_search import passing
+from seed_search import first, passing, seeds
 from stored_plans import stored
 from traces import selected, trace_of, traced_run
 
@@ -12,10 +14,12 @@ from splitbrain.bench.exploring.exploration import Strategy, explore
 from splitbrain.bench.exploring.problem import Problem
 from splitbrain.bench.exploring.traces import as_test
 from splitbrain.bench.inquiry.inquiry import Inquiry
+from splitbrain.bench.inquiry.required_faults import with_tried_faults
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.run import Recording
 from splitbrain.bench.shrinking.smallest import keep_smallest
-from splitbrain.reports.trace.schema import IMPORTANT, RELEVANT
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.trace.schema import IMPORTANT, RELEVANT, Event, Key, Trace
 from splitbrain.reports.trace.state import state_after
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.systems.exactly_once.bugs import VolatileTable
@@ -106,9 +110,19 @@ def test_a_fault_after_the_failure_is_not_required(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_fault_that_needs_unlucky_delays_has_its_own_label(tmp_path):
-    trace = trace_of(traced_run(stored("unlucky delays"), tmp_path, trials=True))
-    assert "Required with these message delays" in labels(trace)
+def test_of_many_faults_the_one_that_dropped_the_write_is_required(tmp_path):
+    record = traced_run(stored("unlucky delays"), tmp_path, trials=True).record
+    assert [effect.family for effect in record.effects if effect.unit in record.story.needs] == ["messages.loss"]
+
+
+def test_each_result_of_the_reruns_has_its_own_label():
+    results = {0: True, 1: None, 2: False}
+    events = tuple(Event(id=unit, time=unit, kind="fault", fault=unit, key=Key("fault", IMPORTANT)) for unit in results)
+    effects = [Effect(unit=unit, family="partition", started=unit) for unit in results]
+    trials = SimpleNamespace(takes=lambda effect: results[effect.unit])
+    trace = with_tried_faults(Trace(format=1, nodes=(), events=events, total=3), effects, trials)
+    assert labels(trace) == ["Required faults", "Required with these message delays", "Also fails without"]
+    assert trace.conclusions.required_faults == tuple(event.fault for event in selected(trace, IMPORTANT)) == (0, 1)
 
 
 def test_a_passing_run_is_not_rerun(tmp_path, monkeypatch):
@@ -186,12 +200,8 @@ def test_a_quorum_read_has_each_reply_and_the_partial_write(tmp_path):
 
 @pytest.mark.slow
 def test_a_stuck_shard_has_its_ignored_transfer_its_state_and_its_owner(tmp_path):
-    requests = [Request("get", "x", at="1s")]
-    tests = (
-        Test("sharded", bug="deletes-early", seed=seed, servers=1, clients=1, faults="none", requests=requests)
-        for seed in range(100, 130)
-    )
-    trace = trace_of(traced_run(next(test for test in tests if run(test).found_by == ("liveness",)), tmp_path))
+    tests = seeds("sharded", bug="deletes-early", servers=1, clients=1, keys=1, faults="none", operations=1)
+    trace = trace_of(traced_run(first(tests, lambda result: result.found_by == ("liveness",)).test, tmp_path))
     assert [event for event in selected(trace, RELEVANT, type="Transfer", node="g2s1") if not event.changes]
     assert shard_of("x") in state_after(trace, trace.failure)["g2s1"]["memory"][".store"][".awaited"]["$set"]
     (owned,) = trace.ownership
