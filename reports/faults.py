@@ -9,7 +9,7 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.fault import NO_TARGET
 
 from .times import TimeFormat
-from .words import plain
+from .words import clipped, plain
 
 LOST_CHANGES: Final = re.compile(r" \(unsynced changes of (.*) lost\)$")
 """The end of the detail of a kill at which files lost changes (nemesis/effects.py:lost_changes)."""
@@ -60,7 +60,7 @@ def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
 
 def in_words(fault: Span, clock: TimeFormat) -> str:
     """A fault with its targets and times, as in `partition s1 | s2, s3 (0.500–2.000 s)`."""
-    what = plain(fault.detail or ", ".join(fault.targets))
+    what = clipped(fault.detail or ", ".join(fault.targets), 200)
     return f"{' '.join(filter(None, (plain(fault.family), what)))} ({clock.between(fault.start, fault.stop)})"
 
 
@@ -68,7 +68,7 @@ def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
     """Several faults of one family, as in `kill on s1 s3, 4 times (0.500–6.000 s)`."""
     stops = [each.stop for each in faults if each.stop is not None]
     times = clock.between(min(each.start for each in faults), max(stops) if len(stops) == len(faults) else None)
-    targets = plain(" ".join(sorted({name for each in faults for name in each.targets})), 60)
+    targets = clipped(" ".join(sorted({name for each in faults for name in each.targets})), 60)
     return f"{plain(faults[0].family)}{targets and f' on {targets}'}, {len(faults)} times ({times})"
 
 

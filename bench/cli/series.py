@@ -99,9 +99,9 @@ class Series:
         if self.failure is None or self.tally.coverage:
             self._print(list(totals(self.tally)))
         else:
-            self._print(list(excuse_lines(self.tally)))
+            self._print([replace(line, tone="dim") for line in excuse_lines(self.tally)])  # They are of other seeds.
         if self._unpassed[True] and self.failure is None:
-            self._print([Line(f"The story of the last failure: splitbrain explain latest{elsewhere}", "dim")])
+            self._print([Line(f"Details of the last failure: splitbrain explain latest{elsewhere}", "dim")])
 
     def _show(self, row: Row) -> None:
         if self.failure is not None:

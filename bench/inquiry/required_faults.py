@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.trace.conclusions import with_field, with_required_faults
 from splitbrain.reports.trace.fault_fields import faults_field
-from splitbrain.reports.trace.key_events import with_ranked_faults
-from splitbrain.reports.trace.schema import CONTEXT, IMPORTANT, Event, Field, Key, Trace
+from splitbrain.reports.trace.key_events import with_keys, with_ranked_faults
+from splitbrain.reports.trace.schema import CONTEXT, ESSENTIAL, IMPORTANT, Event, Field, Key, Trace
 from splitbrain.reports.trace.table import milliseconds
 
 from .trials import Trials
@@ -56,6 +56,7 @@ def with_point_of_no_return(trace: Trace, trials: Trials) -> Trace:
         return trace
     if time is None:
         return trace
+    trace = with_keys(trace, {events[time].id: Key("point of no return", ESSENTIAL)})
     trace = with_field(trace, Field("Point of no return", f"{milliseconds(time - trace.origin)} ms", events[time].id))
     return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=events[time].id))
 

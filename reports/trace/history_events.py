@@ -1,16 +1,17 @@
-"""Events for what every mode records: operations, faults, violations and crashes. `numbered` gives them their ids."""
+"""Events for what every mode records: operations, faults, violations and crashes. The caller sets their ids."""
 
 import re
-from collections.abc import Iterable
-
-from msgspec.structs import replace
+from typing import Final
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
 
 from ..record import Crash, Finding
-from ..words import answer, encodable, error_of, is_timed_out, keyed_request
+from ..words import answer, clipped, encodable, error_of, is_timed_out, keyed_request
 from .schema import Event
+
+_WHOLE: Final = 1 << 30
+"""A limit that no value reaches. A row cuts a long value off, instead of stating its length."""
 
 
 def invocation_event(operation: Operation, client: str, server: str = "") -> Event:
@@ -20,7 +21,7 @@ def invocation_event(operation: Operation, client: str, server: str = "") -> Eve
         kind="invoke",
         node=client,
         server=server,
-        text=keyed_request(operation),
+        text=_request(operation),
         operation=operation.index,
     )
 
@@ -34,14 +35,14 @@ def completion_event(operation: Operation, client: str, server: str = "") -> Eve
         kind="complete",
         node=client,
         server=server if _has_response(operation) else "",
-        text=f"{keyed_request(operation)}: {response_text(operation)}",
+        text=f"{_request(operation)}: {response_text(operation)}",
         operation=operation.index,
         details={"error": error_of(operation)} if operation.error else {},
     )
 
 
 def response_text(operation: Operation) -> str:
-    response = answer(operation) if _has_response(operation) else "no response"
+    response = clipped(answer(operation, _WHOLE), 200) if _has_response(operation) else "no response"
     return "ok" if response == "done" else response
 
 
@@ -81,10 +82,9 @@ def crash_event(crash: Crash) -> Event:
     return Event(id=0, time=crash.time, kind="crash", node=crash.node, text=encodable(crash.sentence), details=details)
 
 
-def numbered(events: Iterable[Event]) -> tuple[Event, ...]:
-    """The events sorted by time, with ids from 0. Simultaneous events keep their order."""
-    return tuple(replace(event, id=id) for id, event in enumerate(sorted(events, key=lambda event: event.time)))
-
-
 def _has_response(operation: Operation) -> bool:
     return operation.outcome != "info" and not is_timed_out(operation)
+
+
+def _request(operation: Operation) -> str:
+    return clipped(keyed_request(operation, _WHOLE), 80)
