@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from statistics import median
 
 import click
 from turns import Command, in_turns
@@ -61,8 +62,8 @@ def tutorial(folder: Path) -> tuple[str, str]:
 def report(label: str, pairs: list[list[Command]]) -> None:
     sides = [*zip(*pairs, strict=True)]
     old, new = (sum(each.cpu for each in side) for side in sides)
-    memory = " → ".join(f"{max(each.megabytes for each in side):.0f}" for side in sides)
-    click.echo(f"{label}: {old:.1f} → {new:.1f} CPU s, {old / new:.2f} times as fast; {memory} MB")
+    memory = " → ".join(f"{median(each.megabytes for each in side):.0f}" for side in sides)
+    click.echo(f"{label}: {old:.1f} → {new:.1f} CPU s, {old / new:.2f} times as fast; median peak memory {memory} MB")
 
 
 if __name__ == "__main__":
