@@ -36,6 +36,7 @@ PAUSE: Final = 50 * MILLISECOND
 """The time between a failure and the next try."""
 SEE_LOGS: Final = "See the logs of the services, and adapter.log"
 SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a cluster that needs longer"
+OF_MISSING_KEY: Final = "of a missing key"
 DECLARE_RESPONSES: Final = (
     "Check the requests and the servers' logs. Declare an unrecognized response in the client as `ok` (a write "
     "succeeded), `value` (where a read's value is), `missing` (no such key) or `not_leader` (the request had no effect)"
@@ -291,15 +292,17 @@ class StoreWarmUp(EachKind):
     def _after_first_writes(self) -> Script:
         yield from super()._after_first_writes()
         read = next((request for draw in self._probes if (request := draw()).f in READS), None)
-        if read is None or (not self.problem and (yield from self._reads_missing_key(read))):
+        results = (each for each in self._events if isinstance(each, Completion) and each.outcome == "ok")
+        works = not self.problem and not any(map(_problem_with, results))
+        if read is None or (works and (yield from self._reads_missing_key(read))):
             return
         errors: dict[str, str] = {}
         threads = {update.thread for update in self._failures.values()} | {0}
         for thread in sorted(threads | {self._written.thread} if self._written else threads):
             for label, request in self._survey(read).items():
                 done = yield replace(request, thread=thread)
-                if done.outcome != "ok":
-                    line = f"{label}: {_error(done)}"
+                if problem := _problem_with(done, is_missing=label.endswith(OF_MISSING_KEY)):
+                    line = f"{label}: {problem}"
                     errors.setdefault(_gist(line, request), line)
         if errors:
             lines = "before any fault, these requests failed:", *errors.values(), DECLARE_RESPONSES
@@ -311,20 +314,31 @@ class StoreWarmUp(EachKind):
         first = latest = yield request
         while latest.outcome != "ok" and latest.time - first.time < self._per_kind:
             latest = yield request
-        return latest.outcome == "ok"
+        return not _problem_with(latest, is_missing=True)
 
     def _survey(self, read: Request) -> dict[str, Request]:
         write = self._write()
         others = (_following(draw(), write) for draw in self._probes)
         requests = {write.f: write} | {each.f: each for each in others if each.f != write.f}
         unwritten = self._unwritten_key(*(each.key for each in requests.values()))
-        return requests | {f"{read.f} of a missing key": replace(read, key=unwritten)}
+        return requests | {f"{read.f} {OF_MISSING_KEY}": replace(read, key=unwritten)}
 
     def _unwritten_key(self, *reserved: object) -> str:
         """It is named like the workload's keys, because a store may map those to numbers."""
         written = {op.key for op in self._events if isinstance(op, Invocation) and op.f not in READS}
         names = chain("xyz", (f"k{number}" for number in count(3)))
         return next(name for name in names if name not in written and name not in reserved)
+
+
+def _problem_with(done: Completion, *, is_missing: bool = False) -> str:
+    """The error of an operation, or a result that shows a wrong `value` or `missing`; "" if there is neither."""
+    if done.outcome != "ok":
+        return _error(done)
+    if is_missing and done.output not in (None, ""):
+        return f"{done.output!r:.80} was taken for a value"
+    if isinstance(done.output, str) and done.output and not done.output[0].isdigit():
+        return f"{done.output!r:.80} was taken for the value, but numbers were written"
+    return ""
 
 
 def _gist(line: str, request: Request) -> str:

@@ -3,6 +3,7 @@
 All I/O of the ready-made clients is here. TCP uses only `site.dial`, so the simulator can supply the sockets.
 """
 
+import errno
 import re
 import socket
 import subprocess
@@ -135,6 +136,8 @@ class TcpChannel(ProtocolChannel):
         try:
             self._socket = site.dial(site.address, site.port, site.timeout * CONNECT_SHARE)
         except OSError as error:
+            if error.errno in (errno.EMFILE, errno.ENFILE):  # not the server's fault
+                raise
             raise Unreachable(f"no connection to {site.name}: {error.strerror or error}") from error
         self._codec = self._protocol.codec(site.endpoint, self._fill)
         return self._socket

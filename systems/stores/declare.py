@@ -82,7 +82,7 @@ def store(
             beginning with the one for clients; each further server adds 1. Or the ports of each server, by its name.
         durable: False if the store keeps nothing on disk. Its servers are then not killed.
         name: The name in reports. By default, that of the calling file.
-        workloads: By default `register` if the client has `cas`, `kv` if it has `append`, and `read_write`.
+        workloads: The first is the default. These follow: `register` with `cas`, `kv` with `append`, and `read_write`.
         options: As for `external`. Each option is also a field.
         tolerance: As for `external`.
         liveness: As for `external`.
@@ -119,7 +119,7 @@ def store(
         "a key-value store",
         adapter,
         note="" if durable else "the store keeps nothing on disk, so servers are not restarted",
-        workloads=workloads or _workloads_for(kinds),
+        workloads=_workloads(workloads, kinds),
         options=options,
         tolerance=tolerance if durable else replace(tolerance, kill=0, power=0),
         liveness=liveness,
@@ -142,9 +142,10 @@ def _kinds_of(client: object) -> list[Kind]:
     return kinds
 
 
-def _workloads_for(kinds: Sequence[Kind]) -> list[str]:
+def _workloads(given: Sequence[str | NamedWorkload], kinds: Sequence[Kind]) -> list[str | NamedWorkload]:
+    first = [given] if isinstance(given, str) else [*given]
     needs = {"register": "cas", "kv": "append", "read_write": "write"}
-    return [workload for workload, kind in needs.items() if kind in kinds]
+    return [*first, *(workload for workload, kind in needs.items() if kind in kinds and workload not in first)]
 
 
 def _commands_by_group(

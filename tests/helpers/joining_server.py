@@ -1,4 +1,4 @@
-"""A line server for tests of declared stores: joining_server.py ADDRESS FIRST_ADDRESS [join].
+"""A line server for tests of declared stores: joining_server.py ADDRESS FIRST_ADDRESS PORT [join] [localhost].
 
 The first server holds all data, and serves once two others have joined. It ignores joins in its first two seconds.
 """
@@ -8,7 +8,7 @@ import sys
 import time
 from contextlib import suppress
 
-address, first, *joins = sys.argv[1:]
+address, first, port, *flags = sys.argv[1:]
 members, data, started = set(), {}, time.monotonic()
 
 
@@ -25,10 +25,10 @@ def respond(verb: str = "", key: str = "", value: str = "") -> str:
     return f"value {data[key]}" if verb == "get" and key in data else "none" if verb == "get" else "ok"
 
 
-if joins:
-    with socket.create_connection((first, 7000)) as link:
+if "join" in flags:
+    with socket.create_connection((first, int(port))) as link:
         link.sendall(f"join {address}\n".encode())
-listener = socket.create_server((address, 7000))
+listener = socket.create_server(("127.0.0.1" if "localhost" in flags else address, int(port)))
 while True:
     with suppress(OSError), listener.accept()[0] as link, link.makefile("rb") as lines:
         link.sendall(respond(*lines.readline().decode().split()).encode() + b"\n")

@@ -60,6 +60,11 @@ def test_etcd_is_cut_paused_and_killed(made: sshd.Hosts, tmp_path: Path) -> None
     assert [host.rules() for host in made.hosts] == ["", "", ""]
 
 
+def test_a_declared_store_runs_on_hosts(made: sshd.Hosts) -> None:
+    result = run("declared_stores:etcd", seed=1, remote=ALIASES, faults="none", operations=30)
+    assert result, result.record.sentence
+
+
 def test_links_between_hosts_are_held(made: sshd.Hosts) -> None:
     hold = Fault(unit=0, family="links.hold", at=SECOND, lasts=2 * SECOND, on="all > follower", bandwidth=50_000)
     given = {"workload": "set", "network": "proxies", "time": 8 * SECOND, "rate": 30}

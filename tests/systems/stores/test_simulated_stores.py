@@ -1,6 +1,7 @@
 """Declared stores in the simulator."""
 
 import os
+import re
 import sys
 from collections.abc import Callable
 from dataclasses import replace
@@ -17,7 +18,7 @@ from splitbrain.support.units import SECOND
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
-SERVER = f"{sys.executable} -S ../../helpers/joining_server.py {{address}} {{first.address}}"
+SERVER = f"{sys.executable} -S ../../helpers/joining_server.py {{address}} {{first.address}} {{port}}"
 BARE = Lines(write="set {key} {value}", read="get {key}", join="join {address}", keep_alive=False)
 CLIENT = replace(BARE, value="value {value}", missing="none", not_leader="follower")
 Run = Callable[..., RunResult]
@@ -29,7 +30,8 @@ def run_store(monkeypatch: pytest.MonkeyPatch) -> Run:
     monkeypatch.setitem(sys.modules, "declared", module)
 
     def run_it(client: Lines, test: Any = None, **more: Any) -> RunResult:
-        module.system = store(SERVER, port=7000, client=client, starts_within="3s", liveness="3s", failover=0, **more)
+        usual = {"command": SERVER, "port": 7000, "starts_within": "3s", "liveness": "3s", "failover": 0}
+        module.system = store(client=client, **usual | more)
         return run("declared:system", seed=1, clients=3, **test or {"faults": "none", "operations": 30})
 
     return run_it
@@ -54,6 +56,18 @@ def test_one_warm_up_shows_every_unrecognized_response(run_store: Run) -> None:
 def test_a_client_that_could_not_see_a_lost_write_fails_the_warm_up(run_store: Run) -> None:
     with pytest.raises(UsageError, match="read of a missing key"):
         run_store(replace(CLIENT, missing=()))
+
+
+@pytest.mark.parametrize("wrong", [{"value": "{value}"}, {"value": re.compile(r"\w+$"), "missing": ()}])
+def test_text_that_is_mistaken_for_a_value_is_no_violation(run_store: Run, wrong: dict[str, Any]) -> None:
+    with pytest.raises(UsageError, match="was taken for"):
+        run_store(replace(CLIENT, **wrong))
+
+
+def test_stale_reads_and_localhost(run_store: Run) -> None:
+    command = SERVER.replace("{port}", "{port} localhost")
+    result = run_store(CLIENT, command=command, port=0, localhost_ports=(7001,), workloads=["stale_reads"])
+    assert (result.grade, result.test.workload) == ("valid", "stale_reads")
 
 
 def test_large_values(run_store: Run) -> None:
