@@ -43,7 +43,7 @@ class MadeUpRuns:
         monkeypatch.setattr(RUN._Analysis, "_repeat", lambda _: step("repeat"))
         monkeypatch.setattr("splitbrain.reports.page.render", lambda *_, **__: step("page") or "a page")
         monkeypatch.setattr("splitbrain.bench.driving.preparation.require_world", lambda *_, **__: None)
-        monkeypatch.setattr("splitbrain.bench.cli.campaign.require_platform", lambda *_: None)
+        monkeypatch.setattr("splitbrain.bench.cli.campaign.require_runnable", lambda *_: None)
         monkeypatch.setattr("splitbrain.bench.cli.campaign.Pool", lambda *_, early: _InProcess(None, early))
 
     def _play(self, prepared, keeper, *_):
