@@ -109,6 +109,6 @@ def _key_legend(fields: Mapping[str, Any], keys: Mapping[str, Value]) -> str:
     >>> _key_legend({"entries": [{"key": 0, "value": 7}]}, {"0": "x"})
     '(key 0 is x)'
     """
-    numbers = dict.fromkeys(re.findall(r'"key": (\d+)', json.dumps(fields)))
+    numbers = dict.fromkeys(re.findall(r'"key": "?(\d+)', json.dumps(fields)))
     names = [f"key {number} is {name(keys[number])}" for number in numbers if name(keys.get(number, number)) != number]
     return f"({', '.join(names)})" if names else ""

@@ -132,12 +132,20 @@ class _Selection:
         self._add(_last_of_each(intermediate, _behaviour), rank + 2, "changed the client's state")
         self._add(path, rank + 2, "led to a response in the counterexample")
         self._add([responder], rank + 2 * bool(quorum[1:]), "sent a response in the counterexample")
-        if responder is not None and responder.kind == "send":  # No handler is known, so show the node's traffic.
-            traffic = index.at(responder.node, responder.cause or responder.id, responder.id)
-            from_peers = [event for event in traffic if event.sender in index.servers]
-            self._add(from_peers[-LAST:], rank + 1, "received between a request and its response")
+        if responder is not None and responder.kind == "send":
+            self._select_traffic(responder, rank + 1)
             return index.by_id.get(responder.cause)
         return responder
+
+    def _select_traffic(self, response: Event, rank: int) -> None:
+        """Where no handler is known: the node's last message from each peer, and its last lost message to each."""
+        index = self._index
+        traffic = index.at(response.node, response.cause or response.id, response.id)
+        received = [event for event in traffic if event.kind == "deliver" and event.sender in index.servers]
+        replies = [event for event in received if event.message and "in_reply_to" in event.message.fields]
+        self._add(_last_of_each(replies or received, _link), rank, "received between a request and its response")
+        lost = [receipt for event in traffic for receipt in index.receipts(event) if receipt.kind == "drop"]
+        self._add(_last_of_each(lost, _link), rank, "sent between a request and its response, and dropped")
 
     def _asking(self, reply: Event) -> Event:
         """The client's event that sent the request behind a reply; the reply itself if there is none nearby."""

@@ -166,4 +166,4 @@ def test_each_cause_has_a_shrunk_run(
         assert main.run(command.split()) == 1
     failures = [case.findtext("failure") for case in ElementTree.parse("junit.xml").iter("testcase")]
     assert len(failures) == 2
-    assert all("\n1. " in text and Path(text.partition("Report: ")[2]).is_file() for text in failures)
+    assert all("\n> " in text and Path(text.partition("Report: ")[2]).is_file() for text in failures)
