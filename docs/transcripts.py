@@ -22,7 +22,8 @@ STEP = re.compile(
     re.DOTALL,
 )
 RUN_ID = re.compile(r"\b[0-9a-f]{12}\b")
-TIME = re.compile(r"\b\d[\d.–]* ?s\b")
+TIME = re.compile(r"\b\d[\d.–]* ?[mµ]?s\b(?: \(\d+:\d\d:\d\d\))?")
+TIME_COLUMN = re.compile(r"^([> ]) +\d+\.\d  ", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -77,7 +78,7 @@ class Reader:
             raise RuntimeError(f"`{command}` has exited with {done.returncode}:\n{done.stdout}{done.stderr}")
         self._folder = self._folder.joinpath(*re.findall(r"\bcd (\S+)", command))
         output = RUN_ID.sub("ID", done.stdout)
-        return TIME.sub("… s", output) if self._hides_times else output
+        return TIME.sub("… s", TIME_COLUMN.sub(r"\1 …  ", output)) if self._hides_times else output
 
     def _apply(self, diff: str) -> None:
         lines = diff.splitlines(keepends=True)

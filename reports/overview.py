@@ -44,6 +44,13 @@ class FailureGroup:
     commands: Sequence[tuple[str, str]] = ()
     examples: Sequence[tuple[int, str]] = ()
 
+    @property
+    def trend_heights(self) -> list[float]:
+        """Each point's failure rate relative to the highest. Releases up to 0.7 stored only counts."""
+        has_rates = all(point.runs for point in self.trend if point.failures)
+        values = [point.failures / (point.runs or 1) if has_rates else point.failures for point in self.trend]
+        return [value / (max(values) or 1) for value in values]
+
 
 @dataclass(frozen=True, kw_only=True)
 class ListedRun:

@@ -39,15 +39,9 @@ class Entry(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     text: str
     data: str = ""
     sender: str = ""
-    server: str = ""
     mark: str = ""
     rank: int = 0
     omitted: int = 0
-
-    @property
-    def place(self) -> str:
-        """Its nodes: `n1`, `n1 → n2` or `c1 at n2`."""
-        return f"{self.sender} → " * bool(self.sender) + self.node + f" at {self.server}" * bool(self.server)
 
 
 class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):

@@ -39,11 +39,11 @@ def test_the_transcripts_of_the_tutorial_show_what_its_text_tells() -> None:
     shown = "".join(re.findall(r"```console\n(.*?)```", pages, re.DOTALL))
     steps = (
         "VALID",
-        "lost write",
-        "The place: .* truncated",
+        "Lost write",
+        "Crash point: .* truncated",
         "Same as",
         "2 failed",
-        ".* truncates",
+        ".* truncate data",
         "2 passed",
         "2 passed",
     )

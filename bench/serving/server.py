@@ -9,7 +9,7 @@ from ipaddress import ip_address
 from pathlib import Path
 from shutil import copyfileobj
 from socketserver import ThreadingTCPServer
-from typing import Final
+from typing import Any, Final
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from splitbrain.reports.templating import render_template
@@ -99,7 +99,7 @@ class _Handler(BaseHTTPRequestHandler):
     def _problem(self, status: HTTPStatus, text: str) -> None:
         self._page(status, "files.html", title=text, paths=())
 
-    def _page(self, status: HTTPStatus, template: str, **values: object) -> None:
+    def _page(self, status: HTTPStatus, template: str, **values: Any) -> None:
         page = render_template(template, served=True, **values)
         self._head(status, HTML)
         self.wfile.write(page.encode("utf-8", "backslashreplace"))

@@ -18,4 +18,4 @@ def trace_of_history(run: JudgedRun) -> Trace:
 
 def story_of_history(run: JudgedRun) -> Story | None:
     """The key events of a failure, for a run that is shown without a stored trace."""
-    return run.violation and story_of(trace_of_history(run), types={})
+    return story_of(trace_of_history(run), types={}) if run.violation else None

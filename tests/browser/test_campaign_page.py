@@ -122,6 +122,10 @@ def test_a_campaign_and_serve_show_the_same_table(page: Any, tmp_path: Path) -> 
     with served(tmp_path) as server:
         page.goto(server.url)
         assert page.locator(".failures").first.inner_text() == table
+        page.select_option("#cause", index=1)
+        page.get_by_role("button", name="Filter").click()
+        page.wait_for_url("**/?system=&cause=*")
+        assert set(column(page, ".list", 3)) == {"invalid"}
         page.get_by_role("link", name="Open").first.click()
         page.get_by_role("link", name="All runs").wait_for()
 

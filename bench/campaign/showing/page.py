@@ -93,8 +93,8 @@ def _group(directory: Path, plan: CampaignPlan, triage: Triage, cause: Cause, un
     if shown.report and cause.failed and not is_minimized and not plan.job_of(shown.row).alone:
         run = shown.report.parent / (SMALLEST if shown.is_shrunk else "")
         commands.append(("Shrink", replay_command(run, "shrink")))
-    earlier = triage.earlier.get(cause.symptom)
-    marks = (earlier.marks if earlier else {}) | {directory.name: Mark(status, cause.count, cause.repeats)}
+    earlier, runs = triage.earlier.get(cause.symptom), triage.tally.runs_of(cause.tests)
+    marks = (earlier.marks if earlier else {}) | {directory.name: Mark(status, cause.count, cause.repeats, runs)}
     return view.FailureGroup(
         status=status,
         tone=tone_of(status),
@@ -103,7 +103,7 @@ def _group(directory: Path, plan: CampaignPlan, triage: Triage, cause: Cause, un
         system=cause.system_name,
         options=cause.options,
         failures=cause.count,
-        runs=triage.tally.runs_of(cause.tests),
+        runs=runs,
         required_faults=needs(cause),
         report=_report_url(directory, plan, shown.row),
         trend=trend(marks, triage.memory),
