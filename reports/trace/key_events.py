@@ -159,6 +159,8 @@ class _Selection:
         last = _last_of_each(requests, _link)
         self._add(last, RELEVANT, "last request of the waiting client to this server")
         self._add(_last_of_each(last, _behaviour), IMPORTANT, "last request of the waiting client to this server")
+        dropped = (receipt for request in last for receipt in index.receipts(request) if receipt.kind == "drop")
+        self._add(dropped, IMPORTANT, "dropped after the last request of the waiting client")
         self._handler = next((event for event in reversed(last) if event.code), None)
 
     def _select_violations(self) -> None:
