@@ -62,7 +62,7 @@ def main() -> None:
 
 def shrunk_report(test: str, folder: Path) -> Path:
     runs = folder / test.split()[0]
-    cpu_seconds(SPLITBRAIN, f"{test} --until-failure --shrink-time 60s", runs)
+    cpu_seconds(SPLITBRAIN, f"{test} --until-failure", runs)
     return runs / "latest" / "report.html"
 
 

@@ -51,6 +51,6 @@ def _redacted_event(event: Event) -> Event:
         errors=(),
         sends=tuple(replace(send, at=None) for send in event.sends),
         files=tuple(replace(file, data="", at=None) for file in event.files),
-        details={label: text for label, text in event.details.items() if label != "traceback"},
+        details={},  # They may have a traceback.
         key=event.key and replace(event.key, reason=""),  # A reason may name a field.
     )

@@ -34,7 +34,12 @@ export function fieldPanel(store) {
       writers[position] && placeholder(link(text, () => store.select(writers[position])));
     fill(
       pane,
-      element("h4", {}, element("b", {}, pathText(path)), soft(`on ${node}, ${counted(writers.length, "change")}`)),
+      element(
+        "h4",
+        {},
+        element("b", {}, pathText(path)),
+        soft(`on ${node}, ${counted(writers.length, "recorded change")}`),
+      ),
       more("Earlier changes", past - NEARBY - 1),
       versions,
       more("Later changes", past + NEARBY),

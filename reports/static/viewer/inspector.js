@@ -28,6 +28,7 @@ export function mountInspector(inspector, store) {
   inspector.before(splitter(inspector, "width"));
   store.subscribe(["selection"], () => {
     const { event } = store.view.selection;
+    details.scrollTop = 0;
     fill(title, event && eventTitle(store, event));
     fill(details, event && eventDetails(store, event));
   });
