@@ -13,6 +13,7 @@ from typing import Final, TypeAlias, TypeVar
 import msgspec
 
 from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.models.model import UNNAMED
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.failure import Failure, fails_alike, failure_of, failures_of, first_sign
 from splitbrain.reports.origin import Origin
@@ -133,9 +134,7 @@ class Investigation:
         if not shown:
             return []
         for failure, result in self._failed.values():
-            # Only a complete workload has the later reads that tell a stale read from a lost write.
-            is_exact = failure.kind == "answer" and not result.test.requests
-            if not any(map(failure.is_same if is_exact else failure.is_related, shown)):
+            if not any(_adds_nothing(failure, each, is_cut=bool(result.test.requests)) for each in shown):
                 shown.append(failure)
                 others.append(replace(result, directory=None))
         if directory is None:
@@ -182,6 +181,18 @@ def expected_cost(test: Test, measured: RunResult) -> float:
     else:
         share = 1
     return measured.cpu_seconds * (START + (1 - START) * min(1, share))
+
+
+def _adds_nothing(failure: Failure, shown: Failure, *, is_cut: bool) -> bool:
+    """Whether the failure of a rerun is only another form of one that is shown.
+
+    A test with only some of its requests may lack the reads that tell a stale read from a lost write, or that let the
+    checker name the anomaly at all.
+    """
+    if failure.kind == "answer" and not is_cut:
+        return failure.is_same(shown)
+    is_unnamed = failure.finder == shown.finder and UNNAMED in (failure.anomaly, shown.anomaly)
+    return is_unnamed or failure.is_related(shown)
 
 
 def _require_complete(result: RunResult) -> RunResult:

@@ -22,6 +22,8 @@ FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
 LOST, STALE, UNDECIDED = "lost write", "stale read", "stale read or lost write"
 MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
 """The names for a read that misses a write. Later reads decide between them."""
+LONGEST_TERM: Final = 3
+"""An anomaly of at most so many words is part of the name, as in `set: lost`."""
 
 EXCUSED: Final = "excused: "
 """The label of the warnings in `RunRecord.ignored`."""
@@ -188,7 +190,8 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
     answers = (each.completed or each.invoked for each in (evidence.operations if evidence else ()))
     time = max(answers, default=run.record.ended_at)
     words = f"{verdict.checker}: {reason}{_shown_by(operation)}"
-    name = anomaly if operation else ": ".join(filter(None, (verdict.checker, _without_gaps(anomaly))))
+    is_term = "…" not in reason and len(reason.split()) <= LONGEST_TERM
+    name = anomaly if operation else words if is_term else verdict.checker
     return Failure("answer", Origin(verdict.checker, reason), name, time, words, verdict, evidence, anomaly, operation)
 
 

@@ -135,8 +135,7 @@ class ChosenByMajority:
                 return state
         votes = "; ".join(f"{', '.join(sorted(p.voters))} in {shown(ballot)}" for ballot, p in proposals.items())
         return Broken(
-            f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes or 'nobody voted'}",
-            "no-majority",
+            f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes or 'nobody voted'}"
         )
 
     @staticmethod
@@ -148,7 +147,7 @@ class ChosenByMajority:
             known = Proposal(accept.command, {ballot.node})
         elif known.command != accept.command:
             both = f"{command_in_words(known.command)} and {command_in_words(accept.command)}"
-            return Broken(f"{shown(ballot)} proposes {both} in slot {slot}", "two-proposals")
+            return Broken(f"{shown(ballot)} proposes {both} in slot {slot}")
         vote = replica.votes.get(slot)
         if vote is None or vote.ballot != ballot or node_id in known.voters:
             return state
@@ -205,14 +204,10 @@ class OneValue:
             if commands.setdefault(slot, command) != command:
                 others = (name for name, upto in state.upto.items() if name != node_id and upto >= slot)
                 earlier = f"{next(others, 'another replica')} executed {command_in_words(commands[slot])}"
-                return Broken(
-                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, but {earlier}",
-                    "conflicting-command",
-                )
+                return Broken(f"in slot {slot}, {node_id} executes {command_in_words(command)}, but {earlier}")
             if isinstance(command, tuple) and command[1] not in state.requested:
                 return Broken(
-                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, which no client requested",
-                    "unrequested-command",
+                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, which no client requested"
                 )
         state.upto[node_id] = now
         return state
@@ -277,9 +272,7 @@ class SameState:
         if known == (store.data, store.replies):
             return state
         what = difference(store, *known)
-        return Broken(
-            f"after slot {slot}, {node_id} and another replica have different states: {what}", "states-differ"
-        )
+        return Broken(f"after slot {slot}, {node_id} and another replica have different states: {what}")
 
 
 MONITORS: tuple[Monitor, ...] = (

@@ -192,7 +192,7 @@ class MovesWhole:
                 return Broken(f"{where}, before its old owner has given it away", "taken-early")
             if given != arrived:
                 what = "values" if given[0] != arrived[0] else "last replies"
-                return Broken(f"{where} with other {what} than its old owner had", "content-differs")
+                return Broken(f"{where} with other {what} than its old owner had")
         contents = {**state.contents, **{move: store.leaving[move] for move in now.leaving - known.leaving}}
         return Given({**state.fronts, node.group: now}, contents)
 
@@ -264,7 +264,7 @@ class SameState:
             assert isinstance(store, tuple)
             parts = zip(node.store.part_names(), known, store, strict=False)
             what = next((name for name, theirs, ours in parts if theirs != ours), "states")
-            return Broken(f"after slot {slot}, {node_id} has other {what} than {other} had", "states-differ")
+            return Broken(f"after slot {slot}, {node_id} has other {what} than {other} had")
         state.seen[node_id] = slot
         return state
 

@@ -30,10 +30,7 @@ class OneDecision:
             if state.get(transaction, decision) != decision:
                 verb, other = ("committed", "aborted") if decision else ("aborted", "committed")
                 name = f"{transaction.epoch}.{transaction.number}"
-                return Broken(
-                    f"{node_id} has {verb} transaction {name}, but another participant has {other} it",
-                    "decisions-differ",
-                )
+                return Broken(f"{node_id} has {verb} transaction {name}, but another participant has {other} it")
         return {**state, **news} if news else state
 
 

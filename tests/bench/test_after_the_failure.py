@@ -26,6 +26,7 @@ from splitbrain.bench.shrinking.excerpts import late_excerpt
 from splitbrain.bench.shrinking.smallest import keep_smallest
 from splitbrain.bench.shrinking.steps import fewer_by_chance
 from splitbrain.bench.shrinking.stretches import scenes_of, without
+from splitbrain.checkers.models.model import UNNAMED
 from splitbrain.reports.record import Liveness
 from splitbrain.support.units import SECOND
 
@@ -204,3 +205,13 @@ def test_an_internal_error_after_a_failure_prints_its_traceback_on_request(monke
     monkeypatch.setenv("SPLITBRAIN_TRACEBACK", "1")
     assert command(["run", *TEST, "--shrink"]) == 1
     assert f'File "{__file__}"' in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("anomaly", "others"), [("stale read", 0), (UNNAMED, 0), ("dirty read", 1)])
+def test_a_trial_is_another_failure_only_if_its_anomaly_is_clearly_different(anomaly, others, monkeypatch):
+    made_up(monkeypatch, needs=())
+    first = run(STORE, world="simulated", requests=[Request("read", "x", thread=0)])
+    verdict, investigation = first.verdicts[0], Investigation()
+    renamed = replace(verdict, evidence=(replace(verdict.evidence[0], anomaly=anomaly),))
+    investigation.record(replace(first, verdicts=(renamed,)))
+    assert len(investigation.other_failures(first, None)) == others
