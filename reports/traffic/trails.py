@@ -8,10 +8,10 @@ from functools import cached_property
 from typing import Final, NamedTuple, TypeAlias, TypeVar
 
 from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.units import MILLISECOND
 
 from ..operation_values import written
 from ..story import Trail
-from ..trace.table import milliseconds
 from ..words import keyed_request, plain, show
 from .observations import FileCall, Traffic
 from .payloads import around
@@ -141,7 +141,7 @@ class Follower:
         return f"written {where}; no sync{end}"
 
     def _at(self, time: int) -> str:
-        return f"{milliseconds(time - self.origin)} ms"
+        return f"{(time - self.origin) / MILLISECOND:.1f} ms"
 
 
 def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, bytes, Transfer]]:
