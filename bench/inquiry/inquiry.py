@@ -90,6 +90,8 @@ class Inquiry:
         self.steps = recording.steps
         with rare_collections():
             trace = self._selected(recording)
+        if self._prepared.test.trace:  # The steps of an exploration lose messages without any fault.
+            return trace
         if minimal or not record.faults_begun:
             trace = with_minimal_faults(trace, record.effects, self._focus.time)
         elif self._focus.stalled_since is not None and (absences := record.absences(record.effects)):
@@ -144,7 +146,7 @@ class Inquiry:
     def _trials(self, trace: Trace) -> Trials | None:
         """None if reruns with other faults and delays can show nothing about this failure."""
         prepared, failure = self._prepared, failure_of(self._run)
-        if failure is None or failure.kind == "liveness" or prepared.test.trace or prepared.workload.script:
+        if failure is None or failure.kind == "liveness" or prepared.workload.script:
             return None
         invalid = [verdict for verdict in self._run.verdicts if verdict.validity is Validity.INVALID]
         proof = failure.evidence if any(verdict.evidence for verdict in invalid) else None

@@ -107,6 +107,10 @@ class _Builder:
                 marked = positions.get((event.what, event.unit), 0)
                 yield max(marked, self._before(event.time)), nemesis_event(named)
         yield from self._timeouts()
+        violation = self._run.violation
+        if violation is not None and violation.kind == "checker" and violation.operation is None:
+            text = encodable(f"{violation.heading}: {violation.sentence}")  # The checker has named no operation.
+            yield len(self._steps), Event(id=0, time=record.ended_at, kind="violation", text=text)
 
     def _timeouts(self) -> Iterator[tuple[int, Event]]:
         """The operations that the runner gave up. It then restarts the client."""

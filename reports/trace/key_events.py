@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from itertools import islice, takewhile
 from typing import Final
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
@@ -67,6 +68,8 @@ class _Selection:
         self._select_violations()
         self._select_exceptions()
         involved = {self._index.by_id[id].node for id, key in self._keys.items() if key.rank <= IMPORTANT}
+        if involved.isdisjoint(self._index.servers):
+            involved.update(self._index.servers)
         for server in self._index.servers:
             self._select_writers(server, IMPORTANT if server in involved else RELEVANT)
             if server in involved or focus.stalled_since is not None:
@@ -256,6 +259,8 @@ class _Selection:
             writes = [each for each in events if each.id < kill.id and any(it.path in paths for it in each.changes)]
             self._add([kill, *writes[-1:]], IMPORTANT, "write that a kill lost")
         if kills:
+            restarts = [event for event in events if event.kind == "start" and event.id > kills[-1].id]
+            self._add([kills[-1], *restarts], CONTEXT, "last kill of an involved server")
             deletions = [event for event in events if event.kind != "kill" and _deletes_from_disk(event)]
             for event in deletions[-2:]:
                 may_have_key = event.files or any(map(self._removes_key, event.changes))
@@ -370,7 +375,7 @@ def _has_entry(value: object, keys: Sequence[str]) -> bool:
 
 
 def _is_boot(event: Event) -> bool:
-    return event.kind == "start" and event.fault is None
+    return event.kind == "start" and event.fault is None and all(each.before is UNSET for each in event.changes)
 
 
 def _is_missed(receipt: Event) -> bool:

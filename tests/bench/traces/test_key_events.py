@@ -10,6 +10,7 @@ from traces import selected, trace_of, traced_run
 
 from splitbrain import Fault, Request, Test, Trigger, run
 from splitbrain.bench.allowance import Allowance
+from splitbrain.bench.definition.catalogue import workload
 from splitbrain.bench.exploring.exploration import Strategy, explore
 from splitbrain.bench.exploring.problem import Problem
 from splitbrain.bench.exploring.traces import as_test
@@ -18,6 +19,7 @@ from splitbrain.bench.inquiry.required_faults import with_tried_faults
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.run import Recording
 from splitbrain.bench.shrinking.smallest import keep_smallest
+from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.trace.schema import IMPORTANT, RELEVANT, Event, Key, Trace
 from splitbrain.reports.trace.state import state_after
@@ -125,6 +127,14 @@ def test_each_result_of_the_reruns_has_its_own_label():
     assert trace.conclusions.required_faults == tuple(event.fault for event in selected(trace, IMPORTANT)) == (0, 1)
 
 
+def test_a_verdict_that_names_no_operation_blames_no_event(tmp_path, monkeypatch):
+    (checker,) = workload("ping").checkers
+    monkeypatch.setattr(type(checker), "check", lambda *_: Verdict(checker.name, Validity.INVALID, "too few pongs"))
+    result = traced_run(Test("ping_pong", seed=1, faults="none", operations=3), tmp_path)
+    assert_recorded(result)
+    assert selected(trace_of(result), id=trace_of(result).failure, kind="violation", node="")
+
+
 def test_a_passing_run_is_not_rerun(tmp_path, monkeypatch):
     monkeypatch.setattr(Inquiry, "trace", None)
     result = run(passing("exactly_once").test, tmp_path)
@@ -194,6 +204,7 @@ def test_a_quorum_read_has_each_reply_and_the_partial_write(tmp_path):
     assert_recorded(result)
     trace = trace_of(result)
     assert len(selected(trace, IMPORTANT, type="Got")) >= 4
+    assert not trace.conclusions.needs_no_fault
     writes = {each.index for each in result.history.operations if each.f == "write"}
     assert any(event.operation in writes for event in selected(trace, IMPORTANT))
 

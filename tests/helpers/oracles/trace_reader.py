@@ -31,7 +31,7 @@ def assert_recorded(result):
     others.update(
         ("complete", each.completed, each.index) for each in result.history.operations if each.outcome != "ok"
     )
-    others["violation", record.ended_at, None] += not record.liveness.met
+    others["violation", record.ended_at, None] += (not record.liveness.met) + (not all(result.verdicts))
     for event in trace["events"]:
         if "position" in event:
             _assert_is_line(event, json.loads(lines[event["position"]]), events)
