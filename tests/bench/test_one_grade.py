@@ -89,7 +89,7 @@ class Places:
 @pytest.fixture
 def places(tmp_path, monkeypatch, capsys, brief):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.Inquiry.trace", lambda *_, **__: None)  # It takes long.
+    monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.Inquiry._observe", lambda *_: None)  # It takes long.
     return Places(capsys)
 
 
