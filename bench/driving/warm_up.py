@@ -39,7 +39,9 @@ SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a clust
 OF_MISSING_KEY: Final = "of a missing key"
 DECLARE_RESPONSES: Final = (
     "Check the requests and the servers' logs. Declare an unrecognized response in the client as `ok` (a write "
-    "succeeded), `value` (where a read's value is), `missing` (no such key) or `not_leader` (the request had no effect)"
+    "succeeded), `value` (where a read's value is), `missing` (no such key) or `not_leader` (a definite rejection)."
+    "\n  If a response is incomplete or late, raise --timeout, or pass `keep_alive=False` (a server takes one "
+    "connection at a time), `until` (how a line ends) or `writes_to` (replicas ignore writes)"
 )
 MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
 """A refusal is a right answer to these probes: the queue may be empty, and the tag does not match."""

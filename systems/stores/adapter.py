@@ -33,6 +33,7 @@ class StoreAdapter(Database):
     files: Mapping[str, Text]
     bootstrap: Text
     join: Text
+    writes_to: str
     after_start: Callable[[Site], object] | None
 
     def prepare(self, site: Site) -> None:
@@ -77,7 +78,8 @@ class StoreAdapter(Database):
 
     def connect(self, site: Site) -> StoreClient:
         fallbacks = [each.name for each in site.others if group_of(self, each).clients]
-        return StoreClient(site, fallbacks, self.kinds, self._channel)
+        primaries = [each.name for each in site.servers() if self.writes_to in (each.name, each.group)]
+        return StoreClient(site, fallbacks, self.kinds, self._channel, primaries)
 
     def _channel(self, site: Site, subject: Site | None = None) -> Channel:
         if isinstance(self.client, type):

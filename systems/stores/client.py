@@ -16,15 +16,21 @@ class StoreClient:
     """A `Connection`. `fallbacks` name the servers that it tries after a rejection, and `kinds` the declared requests.
 
     Each operation begins at the client's own server. A client that stayed with the leader would never see a follower's
-    stale read, nor write to a leader that has been replaced.
+    stale read, nor write to a leader that has been replaced. If `primaries` are named, only they get writes.
     """
 
     def __init__(
-        self, site: Site, fallbacks: Sequence[str], kinds: Collection[Kind], open_channel: Callable[[Site], Channel]
+        self,
+        site: Site,
+        fallbacks: Sequence[str],
+        kinds: Collection[Kind],
+        open_channel: Callable[[Site], Channel],
+        primaries: Sequence[str] = (),
     ) -> None:
         self.answered_by = site.name
         self._site = site
         self._fallbacks = fallbacks
+        self._primaries = primaries
         self._kinds = kinds
         self._open_channel = open_channel
         self._channels: dict[str, Channel] = {}
@@ -57,6 +63,8 @@ class StoreClient:
         rejections: list[Rejected] = []
         tried: set[str] = set()
         waiting = [self._site.name, self.answered_by, *self._fallbacks]
+        if self._primaries and kind != "read":
+            waiting = [name for name in (*waiting, *self._primaries) if name in self._primaries]
         while waiting:
             name = waiting.pop(0)
             if name in tried:
@@ -66,7 +74,7 @@ class StoreClient:
             try:
                 return self._channel(name).call(kind, arguments)
             except Unreachable:
-                if name == self._site.name:
+                if not rejections:
                     raise
             except Rejected as rejection:
                 rejections.append(rejection)

@@ -10,7 +10,7 @@ from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, Duration
 
 from ..database import SERVER, Database, Group, Program, Site
-from ..external.declare import MINORITY, external
+from ..external.declare import MINORITY, deploy, external
 from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import words_of
@@ -46,6 +46,7 @@ def store(
     set_up: Callable[[Site], object] | None = None,
     groups: Mapping[str, Group] = {},
     localhost_ports: Sequence[int] | Mapping[str, Sequence[int]] = (),
+    writes_to: str = "",
     durable: bool = True,
     name: str = "",
     workloads: Sequence[str | NamedWorkload] = (),
@@ -78,8 +79,9 @@ def store(
         set_up: A function that is called with the first server's `Site` once all servers listen. It is called again
             if it raises OSError, Refused or Unknown.
         groups: The kinds of servers, in the order in which they start.
-        localhost_ports: Replaces `port` if servers reach each other at `localhost`. These are the first server's ports,
-            beginning with the one for clients; each further server adds 1. Or the ports of each server, by its name.
+        localhost_ports: For servers that reach each other at `localhost`: the first server's ports, to which each
+            further server adds 1, or each server's ports by its name. Without `port`, the first is for clients.
+        writes_to: The server or group that gets all writes, if the others do not reject them. Reads still go to all.
         durable: False if the store keeps nothing on disk. Its servers are then not killed.
         name: The name in reports. By default, that of the calling file.
         workloads: The first is the default. These follow: `register` with `cas`, `kv` with `append`, and `read_write`.
@@ -105,10 +107,13 @@ def store(
         files=files,
         bootstrap=bootstrap,
         join=join,
+        writes_to=writes_to,
         after_start=set_up,
     )
     _require_valid_templates(adapter, options, groups)
     _require_port(port, groups, bool(localhost_ports))
+    if writes_to and writes_to not in (known := [*groups, *deploy(servers, None, groups).servers]):
+        raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose among {', '.join(known)}")
     adapter.ports = (port,) if port else ()
     adapter.localhost_ports = localhost_ports
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups

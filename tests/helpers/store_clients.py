@@ -16,8 +16,8 @@ def site_of(name: str = "n1", dial: Any = None, port: int = 7000, **more: Any) -
 class Client:
     """A client of n1. Calling it returns the operation's output, or the class of its error."""
 
-    def __init__(self, protocol: Any, dial: Any, port: int = 7000) -> None:
-        self.connection = store("kvd", port=port, client=protocol).database.connect(site_of("n1", dial, port))
+    def __init__(self, protocol: Any, dial: Any, port: int = 7000, **more: Any) -> None:
+        self.connection = store("kvd", port=port, client=protocol, **more).database.connect(site_of("n1", dial, port))
         self.error = ""
         self._operations = 0
 

@@ -8,6 +8,7 @@ from typing import Final
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Database
 from splitbrain.systems.groups import defines
+from splitbrain.systems.stores.adapter import StoreAdapter
 
 from .listening import port_of
 from .server import Server
@@ -36,6 +37,15 @@ class WrongPort:
         self._server = server
         self._state: object = None
         self._changed = self._next_look = 0
+
+    def explanation(self) -> str:
+        server, advice = self._server, "start it at `site.endpoint`, correct `ports`"
+        if isinstance(server.adapter, StoreAdapter):
+            advice = "start it at `{endpoint}`, correct `port`, pass `localhost_ports` if it must listen at localhost"
+        return (
+            f"{server.name} listens at {server.listens_elsewhere()}: {advice}, "
+            "or set `starts_within` if it opens that port later"
+        )
 
     def is_certain(self, now: int) -> bool:
         """Whether the server will not listen where its clients connect. `now` is in nanoseconds."""

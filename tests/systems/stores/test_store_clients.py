@@ -151,6 +151,14 @@ def test_each_operation_starts_at_its_own_server_and_follows_hints(protocol: Any
     assert (servers.asked, servers.connections, client.connection.answered_by) == (["n1", "n3"] * 2, 2, "n3")
 
 
+def test_writes_to_a_fixed_primary_never_reach_a_replica() -> None:
+    servers = Servers(n1=[b"1\n"], n2=[], n3=[b"ok\n", b"follower\n"])
+    client = Client(LINES, servers, writes_to="n3")
+    assert [client("write", 1), client("read"), client("write", 2)] == [None, 1, Refused]
+    assert servers.asked == ["n3", "n1", "n3"]
+    assert Client(LINES, Servers(n1=[]), writes_to="n3")("write", 1) is Refused
+
+
 def test_an_operation_fails_only_if_every_attempt_was_rejected() -> None:
     assert Client(HTTP, Servers(n1=[http(409, "n3")], n3=[http(409, "n1")]))("write", 1) is Refused
     assert Client(HTTP, Servers(n1=[http(409)], n2=[b""], n3=[]))("write", 1) is Unknown

@@ -42,6 +42,11 @@ def test_only_the_first_start_bootstraps_or_joins() -> None:
     assert [joining.commands(replace(site, is_restart=True)) for site in sites] == [[["kvd"]]] * 2
 
 
+@pytest.mark.parametrize(("port", "expected"), [(0, 9002), (9001, 9002), (8080, 8080)])
+def test_the_client_port_next_to_localhost_ports(port: int, expected: int) -> None:
+    assert site_of("n2", port=port, localhost_ports={"n1": (9001,), "n2": (9002,)}).port == expected
+
+
 def test_groups() -> None:
     commands = {"front": "proxy {shard}", "shard": "kvd {member} {peers}"}
     sharded = adapter(commands, groups={"front": Group(1), "shard": Group(2)}, peer="{name}")
@@ -98,6 +103,7 @@ def test_user_code_with_io_never_runs_in_the_bench() -> None:
         (lambda: adapter(["kvd"]), "a string or a function"),
         (lambda: adapter({"primary": "kvd"}), "same names"),
         (lambda: adapter(peer="{peers}"), "unknown field {peers}"),
+        (lambda: adapter(writes_to="primary"), "choose among n1"),
         (lambda: adapter(port=0), "pass `port`"),
         (lambda: adapter(client=Redis), "pass Http"),
         (lambda: adapter(files={"../conf": ""}), "outside"),
