@@ -54,7 +54,7 @@ def store(
     tolerance: Tolerance = MINORITY,
     liveness: Duration | None = 30 * SECOND,
     failover: Duration | None = None,
-    starts_within: Duration = Database.starts_within,
+    starts_within: Duration | None = None,
     defaults: Mapping[str, int] = {},
     world: str = "simulated",
 ) -> System:
@@ -89,7 +89,7 @@ def store(
         tolerance: As for `external`.
         liveness: As for `external`.
         failover: As for `external`. Pass 0 if no server takes over from another.
-        starts_within: The time that the servers have to start and to accept a write.
+        starts_within: The time that the servers have to start (by default 120 s), and then to accept a write (30 s).
         defaults: As for `external`.
         world: As for `external`.
     """
@@ -118,7 +118,7 @@ def store(
     adapter.localhost_ports = localhost_ports
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups
     adapter.programs = _programs(adapter.command.values(), source.parent)
-    adapter.starts_within = starts_within
+    adapter.starts_within = starts_within or Database.starts_within
     return external(
         name or source.stem,
         "a key-value store",
