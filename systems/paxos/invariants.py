@@ -42,10 +42,7 @@ class PromisesKept:
         replica, known = node.replica, state.get(node_id)
         if known is not None and replica.durable:
             if replica.promised < known.ballot:
-                return Broken(
-                    f"the promise of {node_id} fell from {shown(known.ballot)} to {shown(replica.promised)}",
-                    "promise-lowered",
-                )
+                return Broken(f"the promise of {node_id} fell from {shown(known.ballot)} to {shown(replica.promised)}")
             if type(event) is Accept and event.ballot < known.ballot and self.has_voted(event, known, replica):
                 return Broken(
                     f"{node_id} votes in {shown(event.ballot)}, but has promised {shown(known.ballot)}",
