@@ -3,6 +3,9 @@
 import re
 from typing import Final
 
+FATAL_LEVEL: Final = re.compile(r'(?<![\w-])(FATAL\b|PANIC\b|(?i:fatal[:\]])|(?<=[="])fatal\b).*')
+"""A log line from its level on, if that level is fatal: `FATAL …`, `[fatal] …`, `level=fatal …`."""
+
 _SEPARATOR: Final = " | "
 _EXCEPTION: Final = re.compile(r"^[\w.$]*(Error|Exception)(:|$)|\bwhat\(\): |^(panic|fatal error): ")
 _FATAL: Final = re.compile(r"\b(fatal|panic\w*|critical|error|exception|assert\w*|failed|corrupt\w*)\b", re.IGNORECASE)
@@ -15,11 +18,12 @@ def split_log(message: str) -> tuple[str, list[str]]:
 
 
 def with_fatal_line(message: str) -> str:
-    """The message with one line of its log: the last exception, or else the last error, or else the last line.
+    """The message with one line of its log: the last exception, fatal error, other error or line, in this order.
 
     >>> with_fatal_line('n1 ended by itself, with code 1: File "a.py", line 7 | seek(n) | OSError: [Errno 22] Invalid')
     'n1 ended by itself, with code 1: OSError: [Errno 22] Invalid'
     """
     ending, lines = split_log(message)
-    errors = [*filter(_EXCEPTION.search, lines)] or [*filter(_FATAL.search, lines)] or lines
+    matches = ([*filter(pattern.search, lines)] for pattern in (_EXCEPTION, FATAL_LEVEL, _FATAL))
+    errors = next(filter(None, matches), lines)
     return f"{ending} {errors[-1]}" if errors else message

@@ -11,6 +11,7 @@ from types import FrameType
 
 from splitbrain.errors import ContractError
 from splitbrain.reports.cause import alike
+from splitbrain.reports.crash_text import FATAL_LEVEL
 from splitbrain.reports.origin import CRASH, Origin, exit_name
 from splitbrain.reports.words import encodable
 from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames
@@ -46,6 +47,11 @@ _OTHERS = re.compile(r"node:|node_modules|site-packages|/lib/python|/src/runtime
 _SANITIZER = re.compile(r"(?<=SUMMARY: )\w+Sanitizer: .*")
 _LAST_WORDS = re.compile(r"\b(fatal|panic|critical|error|assert\w*|cannot|failed|corrupt\w*)\b.*", re.IGNORECASE)
 """An error in a program's own format. It counts only in the last line of the log."""
+_SHUTDOWN_LINES = 10
+"""A program that logs this many more lines after an error has probably survived it."""
+_MESSAGE_FIELD = re.compile(r'\b(?:msg|message|err|error)(?:=|": ?)"((?:[^"\\]|\\.)*)"')
+"""The text of a record in logfmt or JSON."""
+_REQUEST_FIELD = re.compile(r"\b(key|value|req|request|(\w+_)?id|client|peer|node|user)=\S*")
 _PATH = re.compile(r"\S*/\S*")
 _ADDRESS = re.compile(r"\d+(\.\d+){3}:\d+")
 _SUDDEN = ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGKILL", "SIGPIPE")
@@ -234,14 +240,27 @@ def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
     number = _last_error(lines)
     if status in _SUDDEN and (number is None or not _failed_assertion(lines[number])):
         return Origin(CRASH, error=status)
-    if number is None:
-        last_words = _LAST_WORDS.search(lines[-1]) if lines else None
-        return Origin(CRASH, _without_values(last_words[0]) if last_words else "", status)
+    fatal = next(filter(None, map(FATAL_LEVEL.search, reversed(lines[-_SHUTDOWN_LINES:]))), None)
+    if number is None or (fatal and _was_survived(lines, number)):
+        last_words = fatal or (_LAST_WORDS.search(lines[-1]) if lines else None)
+        return Origin(CRASH, _logged_reason(last_words) if last_words else "", status)
     error = _error_at(lines, number)
     place = _PLACE.search(f" {_ADDRESS.sub('', error)}") or _place(lines, number)
     if place is None:
         return Origin(CRASH, _without_values(error), status)
     return Origin(CRASH, _without_values(error), status, file=place[1], function=place[3] or "", line=int(place[2]))
+
+
+def _was_survived(lines: Sequence[str], error: int) -> bool:
+    later_lines = sum(not _is_frame(line) for line in lines[error + 1 :])
+    return later_lines >= _SHUTDOWN_LINES and not _failed_assertion(lines[error])
+
+
+def _logged_reason(error: re.Match[str]) -> str:
+    """`disk full` for `level=fatal msg="disk full"`, whose quotes would otherwise make it count as a value."""
+    message = ": ".join(_MESSAGE_FIELD.findall(error.string)).replace('\\"', '"')
+    is_structured = re.search(r'\b(msg|message)[="]', error.string)
+    return _without_values(_REQUEST_FIELD.sub("…", message if message and is_structured else error[0]))
 
 
 def _without_values(error: str) -> str:

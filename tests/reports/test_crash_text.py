@@ -13,6 +13,7 @@ ENDING = "n1 ended by itself, with code 1: "
         (["DEBUG loading", "FATAL bad checksum", "DEBUG closing"], 1),
         (["DEBUG loading", "terminate called after throwing an instance of 'X'", "what():  stoi"], 2),
         (["panic: bad index", "…", "main.error()"], 0),
+        (["FATAL bad checksum", "ERROR flush failed"], 0),
         (["loading", "giving up"], 1),
         (["giving up"], 0),
     ],

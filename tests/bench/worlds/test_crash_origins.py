@@ -11,6 +11,8 @@ from splitbrain.reports.origin import Origin
 PYTHON = 'Traceback (most recent call last):\n  File "/app/kv.py", line {}, in load\n    assert ok\nAssertionError\n'
 GO = "panic: runtime error: index out of range [{}]\n\ngoroutine 7 [running]:\nmain.load()\n\t/app/kv.go:{} +0x1d\n"
 C = "kvd: kvd.c:{}: serve: Assertion `entry' failed.\n"
+SURVIVED = PYTHON.format(4) + "get x\n" * 20
+JSON = '{{"msg": "{}", "level": "fatal", "key": "{}"}}\nbye\n'
 ASAN = "SUMMARY: AddressSanitizer: heap-use-after-free /app/kv.c:{} in serve\nShadow bytes:\n==7==ABORTING\n"
 
 
@@ -24,6 +26,16 @@ ASAN = "SUMMARY: AddressSanitizer: heap-use-after-free /app/kv.c:{} in serve\nSh
         ((1, "get x\n" + PYTHON.format(4)), (1, "set y\n" + PYTHON.format(4)), True),
         ((2, GO.format(3, 20)), (2, GO.format(8, 20)), True),
         ((2, "panic: dial 10.0.0.1:4001\n"), (2, "panic: dial 10.0.0.2:4002\n"), True),
+        ((1, "FATAL log torn key=x\nERROR flush failed\n"), (1, "FATAL log torn key=y\nINFO bye\n"), True),
+        ((1, "FATAL no such user\n" + "get x\n" * 20), (1, "non-fatal: slow disk\nget x\n"), True),
+        ((1, SURVIVED + "FATAL log torn\n"), (1, "FATAL log torn\n"), True),
+        ((1, JSON.format("log torn", "x")), (1, JSON.format("log torn", "y")), True),
+        ((1, JSON.format("log torn", "x")), (1, JSON.format("disk full", "x")), False),
+        ((1, 'level=fatal msg="log torn"\n'), (1, 'level=fatal msg="disk full"\n'), False),
+        ((1, 'FATAL load err="EOF"\n'), (1, 'FATAL join err="EOF"\n'), False),
+        ((1, "FATAL log torn\nINFO bye\n"), (1, "FATAL disk full\nINFO bye\n"), False),
+        ((1, "FATAL log torn\nERROR flush failed\n"), (1, "FATAL disk full\nERROR flush failed\n"), False),
+        ((1, PYTHON.format(4) + "FATAL exiting\n"), (1, PYTHON.format(9) + "FATAL exiting\n"), False),
         ((-11, ""), (-6, ""), False),
         ((3, ""), (4, ""), False),
         ((1, "fatal: the journal is torn\n"), (1, "fatal: the disk is full\n"), False),
