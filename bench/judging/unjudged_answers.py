@@ -104,8 +104,11 @@ def _may_answer_old_values(f: str, history: History, choice: CheckerChoice, read
 
 
 def _ignored(choice: CheckerChoice) -> tuple[str, ...]:
-    """A set with `contains` checks the responses of `add` too."""
-    return () if choice.model and "contains" in choice.model.functions else _IGNORED.get(_name(choice), ())
+    """A set with `remove` or `contains` checks the responses of `add` too."""
+    name = _name(choice)
+    if name == "set" and any(f in ("remove", "delete", "contains") for f, _ in choice.history.counts):
+        return ()
+    return _IGNORED.get(name, ())
 
 
 def _name(choice: CheckerChoice) -> str:

@@ -211,7 +211,8 @@ def set_operations(functions: Iterable[str]) -> dict[str, str]:
     """The model's name for each operation, if these are of a set with `remove` or `contains`; otherwise nothing."""
     names = {f: next(filter(None, map(_OF_SETS.get, stems(f))), operation(f)) for f in functions}
     kinds = {*names.values()}
-    if "add" not in kinds or not kinds <= {"add", "remove", "contains", "read", "get"}:
+    has_changes = "add" in kinds or kinds >= {"remove", "contains"}
+    if not has_changes or not kinds <= {"add", "remove", "contains", "read", "get"}:
         return {}
     # Key-value stores also have `insert`, `add` and `delete`.
     said = {normal(f)[0] for f in names}

@@ -1,13 +1,16 @@
 """Sets with `remove` and `contains`."""
 
+import json
 from collections import Counter
 from itertools import permutations
+from pathlib import Path
 from random import Random
 from typing import Any
 
 import pytest
 
 from splitbrain import History, check
+from splitbrain.bench.cli.checking import check_paths
 
 
 def record(at: int, op: str, value: Any, result: Any, took: int | None = 1) -> dict[str, Any]:
@@ -62,3 +65,20 @@ def test_the_element_may_be_the_key(found: bool) -> None:
     steps = [("add", 5, True), ("add", 6, True), ("remove", 5, True), ("contains", 5, found)]
     records = [record(at, op, None, result) | {"key": key} for at, (op, key, result) in enumerate(steps)]
     assert check(History.from_records(records)).validity == ("invalid" if found else "valid")
+
+
+def test_the_responses_of_add_count_as_checked(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    steps = [("add", True), ("add", False), ("remove", None), ("add", True)]
+    path = tmp_path / "set.json"
+    path.write_text(json.dumps([record(at, op, 5, result) for at, (op, result) in enumerate(steps)]))
+    assert check_paths([str(path)]) == 0
+    assert "add:<all>=ok" not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("removed_again", [False, True])
+def test_a_set_that_only_shrinks(removed_again: bool, tmp_path: Path) -> None:
+    steps = [("remove", 5, True), ("remove", 6, False), ("remove", 5, removed_again), ("contains", 5, False)]
+    records = [record(at, *step) for at, step in enumerate(steps)]
+    path = tmp_path / "set.json"
+    path.write_text(json.dumps(records))
+    assert check_paths([str(path)], initial="[5]") == int(removed_again)
