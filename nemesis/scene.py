@@ -8,12 +8,15 @@ from splitbrain.errors import UsageError
 
 Way = Literal["partition", "kill", "pause"]
 Restarted = Literal["nobody", "survivor", "absent", "all"]
+Ending = Literal["packets", "response", "broadcast"]
+Rule = Literal["none", "restart", "redeliver", "admin"]
 
 
 class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_defaults=True):
     """One step of a walk: at a packet between servers, its sender or its receiver leaves, and an absent server returns.
 
     A scene names servers only by their part in it, so it fits any place of a walk, and any seed.
+    The fields from `ends_at` on are for Python nodes and asyncio services.
 
     Args:
         writes: The number of writes that clients get answered first. With 0 the scene is cut short: it does not wait
@@ -28,6 +31,13 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
         returns: Which server returns, if several are absent: the one that left `first`, or `last`.
         keeps_key: Whether the writes go to the key of the writes before them. That shows a write that is applied twice.
         group: The group whose servers take part, in a system with several. The first scene decides for its whole walk.
+        ends_at: Which packets count: all `packets`, those that make a server send a `response` to a client (it has
+            committed), or also those that make it `broadcast` to its peers (it was elected).
+        hides: Whether the server that leaves is also cut off from clients, after its stranded writes.
+        races: Whether all servers first return and are paused, so that their timers fire together.
+        rule: A further fault during the scene: `restart` a server after each reply of one class, `redeliver` old
+            replies of that class, request an `admin` operation, or `none`.
+        reply_class: The message class for the rule, counted from 0 in the order in which servers first reply with them.
     """
 
     writes: int = 0
@@ -40,14 +50,24 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     returns: Literal["first", "last"] = "first"
     keeps_key: bool = False
     group: str = ""
+    ends_at: Ending = "packets"
+    hides: bool = False
+    races: bool = False
+    rule: Rule = "none"
+    reply_class: int = 0
 
     def __post_init__(self) -> None:
-        for name, least in (("writes", 0), ("packets", 1), ("stranded", 0)):
+        for name, least in (("writes", 0), ("packets", 1), ("stranded", 0), ("reply_class", 0)):
             if type(given := getattr(self, name)) is not int or given < least:
                 raise UsageError(f"Scene: {name} is {given!r}: give a whole number, at least {least}")
         for name, words in _WORDS.items():
             if (given := getattr(self, name)) not in words:
                 raise UsageError(f"Scene: {name} is {given!r}: choose among {', '.join(words)}")
+
+
+def needs_nodes(scene: Scene) -> bool:
+    """Whether the scene uses a field that external programs do not support."""
+    return scene.ends_at != "packets" or scene.hides or scene.races or scene.rule != "none"
 
 
 _WORDS = {name: words for name, hint in get_type_hints(Scene).items() if (words := get_args(hint))}

@@ -27,7 +27,7 @@ from splitbrain.support.units import SECOND
 from ..definition.test import Test
 from ..run import RunResult
 from . import sizes
-from .aims import aimed, first_aim, may_choose_faults
+from .aims import aimed, first_aim, is_traced
 from .site_table import SiteTable
 from .stalls import can_stall, stalling, with_riding_stalls
 from .walks import can_walk, is_store, walking
@@ -47,7 +47,7 @@ def kinds_of(test: Test) -> tuple[RunKind, ...]:
     applies: dict[RunKind, bool] = {
         "aimed": first_aim(test) is not None,
         "drawn": True,
-        "walk": may_choose_faults(test) and can_walk(test),
+        "walk": can_walk(test),
         "stall": can_stall(test),
     }
     return tuple(kind for kind in applies if applies[kind])
@@ -72,6 +72,7 @@ class Scheduler:
         self._fixed = {*fixed, *sizes.given(test)}
         self._ledger = _Ledger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
         self._has_independent_runs = "drawn" in kinds
+        self._random_runs_first = 0 if is_traced(test) else tuning.RANDOM_RUNS_FIRST
         self._kinds: list[RunKind] = []
         """The kind of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
@@ -147,7 +148,8 @@ class Scheduler:
 
     def _is_independent(self, number: int) -> bool:
         offset = number - tuning.FIRST_INDEPENDENT
-        return self._has_independent_runs and offset >= 0 and offset % tuning.INDEPENDENT_EVERY == 0
+        is_due = offset >= 0 and offset % tuning.INDEPENDENT_EVERY == 0
+        return self._has_independent_runs and (is_due or number < self._random_runs_first)
 
     def _is_aimed_run_waiting(self) -> bool:
         return self._kinds[-1:] == ["aimed"] and not all(each in self._ended for each in self._teachers())

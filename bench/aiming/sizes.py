@@ -1,10 +1,12 @@
 """The operations, keys, servers and clients that a search chooses for a run, unless the user has given them."""
 
+from collections import Counter
 from collections.abc import Collection
 from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.errors import ContractError, UsageError
 from splitbrain.nemesis.aiming import tuning
 
 from ..definition.defaults import defaults_of
@@ -27,16 +29,18 @@ def with_usual(test: Test, names: Collection[str]) -> Test:
 
 
 def of_drawn_run(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
-    """The first drawn runs are short. An application's are not, because it needs long faults."""
+    """The first drawn runs of programs are short. An application's are not, because it needs long faults."""
     system, workload = resolve(test)
     operations = tuning.FIRST_OPERATIONS * (earlier + 1)
-    is_free = test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
+    is_free = system.fault_model.traced and test.open_ended and {"operations", "rate"}.isdisjoint(fixed)
     is_shorter = operations * workload.pace(test) < workload.lasts(test)
     return {"operations": operations} if is_free and is_shorter and not system.fault_model.application else {}
 
 
 def of_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
     """A walk has many keys, unless the system has only one. Some later walks have more servers."""
+    if not resolve(test)[0].fault_model.traced:
+        return _of_node_walk(test, earlier, fixed)
     sizes = {"keys": tuning.KEYS} if "keys" not in fixed and 1 < test.keys < tuning.KEYS else {}
     is_due = earlier >= tuning.SMALL_WALKS and (earlier - tuning.SMALL_WALKS) % tuning.LARGER_WALKS == 0
     if not is_due or "servers" in fixed or not _can_grow(test):
@@ -47,6 +51,29 @@ def of_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
     if sizes.get("clients", test.clients) < tuning.MORE_SERVERS:  # Each server needs a client.
         del sizes["servers"]
     return sizes
+
+
+def _of_node_walk(test: Test, earlier: int, fixed: Collection[str]) -> dict[str, int]:
+    sizes = {}
+    if "keys" not in fixed and 1 < test.keys < tuning.NODE_KEYS:
+        sizes["keys"] = tuning.NODE_KEYS
+    if "clients" not in fixed and test.clients < tuning.NODE_CLIENTS:
+        sizes["clients"] = tuning.NODE_CLIENTS
+    servers = tuning.NODE_SERVERS[earlier % len(tuning.NODE_SERVERS)]
+    has_clients = servers <= sizes.get("clients", test.clients)
+    if "servers" not in fixed and servers != test.servers and has_clients and _can_resize(test, servers):
+        sizes["servers"] = servers
+    return sizes
+
+
+def _can_resize(test: Test, servers: int) -> bool:
+    """Whether the system accepts this number of servers, and builds a group of that size."""
+    try:
+        resized = replace(test, servers=servers)
+        groups = deploy(resolve(resized)[0], resized).groups
+    except (ContractError, UsageError):
+        return False
+    return servers in Counter(groups.values()).values()
 
 
 def _can_grow(test: Test) -> bool:

@@ -12,13 +12,18 @@ from splitbrain.nemesis.aiming import tuning
 from splitbrain.nemesis.draws import weighted
 from splitbrain.nemesis.plan import Outline, Plan
 from splitbrain.nemesis.scene import Scene, Way
-from splitbrain.nemesis.selection import allowed, is_swarm, parse
+from splitbrain.nemesis.selection import allowed, demanded, is_swarm, parse
 from splitbrain.systems.groups import defines
 from splitbrain.systems.random_streams import stream
 
 from ..definition.catalogue import is_users
 from ..definition.test import Test
+from ..driving.only_reads import reads_of
 from ..driving.preparation import deploy, resolve
+from ..driving.rounds import plain_writes
+from .aims import is_traced, leaves_faults_open
+from .node_scenes import node_scenes
+from .sizes import given
 
 
 def is_store(test: Test) -> bool:
@@ -34,6 +39,8 @@ def is_store(test: Test) -> bool:
 
 def can_walk(test: Test) -> bool:
     """Whether a group of servers may be cut, and its majority should go on."""
+    if not leaves_faults_open(test) or not (is_traced(test) or _suits_node_walks(test)):
+        return False
     has_failovers = resolve(test)[0].fault_model.failover != 0
     return has_failovers and is_store(test) and "partition" in _families(test) and bool(_walkable_groups(test))
 
@@ -41,9 +48,22 @@ def can_walk(test: Test) -> bool:
 def walking(test: Test, scenes: int) -> Test:
     """The test with the plan of a walk of so many scenes, within one group."""
     group, size = stream(test.seed, "nemesis", "walk", "group").choice(_walkable_groups(test))
-    drawn = _scenes(_families(test), size, stream(test.seed, "nemesis", "walk"))
+    model, random = resolve(test)[0].fault_model, stream(test.seed, "nemesis", "walk")
+    if model.traced:
+        drawn = _scenes(_families(test), size, random)
+    else:
+        drawn = node_scenes(_families(test), size, random, has_message_classes=not model.sockets)
     walk = tuple(replace(scene, group=group) for scene in islice(drawn, scenes))
     return replace(test, plan=Plan((), Outline(test.time), walk=walk))
+
+
+def _suits_node_walks(test: Test) -> bool:
+    """A walk sends its own reads and writes, so it needs a workload of keys whose length the user has left open."""
+    if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(given(test)):
+        return False
+    _, workload = resolve(test)
+    calls = workload.calls(test, stream(test.seed, "workload", "calls"))
+    return bool(reads_of(workload, calls) and plain_writes(calls))
 
 
 def _walkable_groups(test: Test) -> list[tuple[str, int]]:
@@ -64,6 +84,8 @@ def _families(test: Test) -> set[str]:
     system, _ = resolve(test)
     model = system.fault_model.among(deploy(system, test).groups)
     names = {*parse(test.faults, model), *(("kill", "pause", "power") if is_swarm(test.faults) else ())}
+    if not model.traced:
+        names.update(demanded(test.faults, model))
     if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
         names.discard("power")
     return names.intersection(allowed(model))

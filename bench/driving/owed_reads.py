@@ -26,6 +26,10 @@ class OwedReads:
     def owed_by(self, server: str) -> list[Value]:
         return [*self._owed_since.get(server, ())]
 
+    def latest_owed_by(self, server: str, most: int) -> list[Value]:
+        owed = self._owed_since[server]
+        return sorted(owed, key=owed.__getitem__)[-most:]
+
     def is_owed(self, key: Value) -> bool:
         return any(key in keys for keys in self._owed_since.values())
 

@@ -58,6 +58,10 @@ class WalkCourse(SteppedCourse):
         """The server that leads, or that has begun the election."""
         self._changed_at = self._longest_wait = 0
 
+    @property
+    def reported_changes(self) -> tuple[Change, ...]:
+        return tuple(self.changes)
+
     def began(self, unit: Unit, now: int) -> bool:
         if unit.fault.family in KILLS:
             owed = self._requests.owed
@@ -80,8 +84,7 @@ class WalkCourse(SteppedCourse):
                 yield from self._bring_all_back()
                 if not (yield from self._serve(scene)) or stalls == tuning.MOST_STALLS:
                     return
-            yield from (self._count_in_writes if scene.writes else self._count_in_election)(scene.packets)
-            self._change(scene)
+            yield from self._play(scene)
             yield from self._sleep(tuning.AT_ONCE)
         yield from self._serve(Scene(writes=1))
         yield from self._bring_all_back()
@@ -156,6 +159,10 @@ class WalkCourse(SteppedCourse):
             errands = [each for each in errands if not each.is_over]
 
     # The faults
+
+    def _play(self, scene: Scene) -> Steps:
+        yield from (self._count_in_writes if scene.writes else self._count_in_election)(scene.packets)
+        self._change(scene)
 
     def _count_in_writes(self, packets: int) -> Steps:
         """A whole scene ends in the middle of two further operations."""

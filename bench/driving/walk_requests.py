@@ -55,12 +55,24 @@ class WalkRequests:
         """How long the slowest kind of operation usually takes (nanoseconds); 0 if none has succeeded."""
         return max(map(median_low, self._latencies.values()), default=0)
 
+    @property
+    def in_flight(self) -> int:
+        """The number of requests that were invoked and have not completed."""
+        return sum(not errand.is_over for errand in self._open.values())
+
+    def route_to(self, server: str) -> None:
+        """For clients that choose a server themselves: attribute all further requests to this one."""
+        self.owed.contacts = [server] * len(self.owed.contacts)
+
     def read(self, server: str, timeout: int | None) -> Errand:
         """Read the key of the write that was acknowledged last. A server that is behind lacks that write."""
-        return self._add(server, self.owed.reads.get(self._acknowledged), timeout)
+        return self.read_key(server, self._acknowledged, timeout)
+
+    def read_key(self, server: str, key: Value, timeout: int | None) -> Errand:
+        return self._add(server, self.owed.reads.get(key), timeout)
 
     def read_owed(self, server: str, timeout: int | None) -> list[Errand]:
-        return [self._add(server, self.owed.reads[key], timeout) for key in self.owed.owed_by(server)]
+        return [self.read_key(server, key, timeout) for key in self.owed.owed_by(server)]
 
     def write(self, server: str, timeout: int | None) -> Errand:
         return self._add(server, self._plain_write(), timeout)
@@ -74,6 +86,11 @@ class WalkRequests:
         written = self.owed.written
         by_age = [*(key for key in self.owed.reads if key not in written), *written]
         self._key = min(by_age, key=self.owed.is_owed, default=None)
+
+    def skip_key(self) -> None:
+        """Further writes take the next key in turn, so writes that start together have different keys."""
+        if keys := [*self.owed.reads]:
+            self._key = keys[(keys.index(self._key) + 1) % len(keys)]
 
     def forget(self, server: str | None = None) -> None:
         """Drop the errands that no client has begun: all, or those of one server."""

@@ -5,7 +5,7 @@ Scenes do not, because they wait for packets and name servers by their part. So 
 first, and the shrinker begins with a small run.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from msgspec.structs import replace
@@ -17,6 +17,7 @@ from splitbrain.reports.failure import failure_of
 from ..definition.test import Test
 from ..driving.stepped_course import UNTIL_UNDONE
 from ..run import RunResult
+from .steps import Proposals, fewer
 
 Scenes = tuple[Scene, ...]
 
@@ -36,6 +37,44 @@ def shorter_walks(result: RunResult) -> Iterator[Test]:
     return (
         replace(result.test, seed=seed, plan=replace(result.plan, walk=scenes)) for scenes, seed in _attempts(result)
     )
+
+
+def walk_tails(result: RunResult) -> Iterator[Test]:
+    """Tests with only the last scenes before the failure, the shortest first."""
+    played = result.plan.walk[: max(1, scenes_played(result))]
+    for length in (*tuning.BLAMED_TAILS, len(played)):
+        if len(tail := _startable(played[-length:])) < len(result.plan.walk):
+            yield _with_scenes(result, tail)
+
+
+def fewer_walk_scenes(result: RunResult) -> Proposals:
+    """Scenes after the first are removed."""
+    first, *later = result.plan.walk
+    yield from fewer(tuple(later), lambda left: _with_scenes(result, (first, *left)))
+
+
+def plainer_scenes(result: RunResult) -> Proposals:
+    """All scenes lose one kind of fault after the other, and then their writes."""
+    scenes = result.plan.walk
+    for simplify in _SIMPLIFICATIONS:
+        plainer = tuple(map(simplify, scenes))
+        if plainer != scenes and (yield _with_scenes(result, plainer)):
+            scenes = plainer
+
+
+_SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
+    lambda scene: replace(scene, rule="none", reply_class=0),
+    lambda scene: replace(scene, races=False),
+    lambda scene: replace(scene, restarts="nobody", by="partition"),
+    lambda scene: replace(scene, writes=min(scene.writes, 1)),
+    lambda scene: replace(scene, stranded=0),
+    lambda scene: replace(scene, stranded=min(scene.stranded, 2)),
+    lambda scene: replace(scene, hides=False),
+)
+
+
+def _with_scenes(result: RunResult, scenes: Scenes) -> Test:
+    return replace(result.test, plan=replace(result.plan, walk=scenes))
 
 
 def _attempts(result: RunResult) -> Iterator[tuple[Scenes, int]]:

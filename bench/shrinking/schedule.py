@@ -15,7 +15,7 @@ from . import cuts
 from .clues import Clues, clues_of, has_evidence
 from .excerpts import early_excerpt, last_scene, late_excerpt, requests_at_once, requests_before_fault
 from .recorded import chosen
-from .scenes import SHORT_WALK, shorter_walks
+from .scenes import SHORT_WALK, fewer_walk_scenes, plainer_scenes, shorter_walks, walk_tails
 from .steps import FINE, SMALL, Proposals, Reduction
 from .stretches import beginnings_with_end, with_short_waits
 from .trials import Trials
@@ -32,7 +32,7 @@ POLISH: Final = 15
 def schedule(seeds: int) -> list[Pass]:
     """The passes of a search that can afford so many other `seeds` for each proposal."""
     passes = [
-        _shorter_walk,
+        partial(_smaller_walk, seeds=seeds) if seeds else _shorter_walk,
         _first_cut,
         _cuts(cuts.without_long_waits, cuts.last_fault_by_site, cuts.faults_near_failure, cuts.searched_end),
         _repeated(_cuts(cuts.shorter_run, cuts.without_long_waits, cuts.requests_near_evidence)),
@@ -67,6 +67,17 @@ def _shorter_walk(trials: Trials) -> None:
     while len(trials.smallest.plan.walk) > SHORT_WALK:
         if not trials.first(shorter_walks(trials.smallest)):
             return
+
+
+def _smaller_walk(trials: Trials, seeds: int) -> None:
+    """Where attempts are cheap, a walk is reduced by its scenes with several seeds, on a budget of its own."""
+    if not trials.smallest.plan.walk:
+        return
+    budget = trials.events_left
+    trials.first(walk_tails(trials.smallest), seeds)
+    for step in (plainer_scenes, fewer_walk_scenes):
+        trials.take(partial(step, trials.smallest), min(FEW_SEEDS, seeds))
+    trials.events_left = budget
 
 
 def _first_cut(trials: Trials) -> bool:

@@ -77,7 +77,7 @@ class BaseWorld(Generic[AnyInjector]):
         self._injector.follow(aimer, staller)
 
     def _listen(self, count: PacketCount) -> None:
-        raise NotImplementedError("only worlds with traced servers are asked for this")
+        raise NotImplementedError("only simulated worlds are asked for this")
 
     def _heal(self) -> None:
         """End all faults. The world reports `Healed` once the servers that come back are ready."""

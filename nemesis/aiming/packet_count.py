@@ -3,6 +3,7 @@
 from collections.abc import Collection, Mapping
 
 from ..levers import Seen
+from ..scene import Ending
 
 
 class PacketCount:
@@ -12,6 +13,11 @@ class PacketCount:
         self.servers: Mapping[str, Seen] = {}
         self.packets: list[tuple[str, str]] = []
         """The sender and the receiver of each packet of the present count."""
+        self.responder = ""
+        """The server that last sent a message to a client. Only the simulator of nodes sets this and `replies`."""
+        self.replies: list[str] = []
+        """The message classes with which servers have replied to each other, in the order of their first use."""
+        self._ending: Ending = "packets"
         self._wanted = self._since = 0
         self._among: Collection[str] = ()
 
@@ -23,16 +29,26 @@ class PacketCount:
     def first_sender(self) -> str:
         return self.packets[0][0] if self.packets else ""
 
-    def begin(self, wanted: int, among: Collection[str], now: int) -> None:
+    def begin(self, wanted: int, among: Collection[str], now: int, ending: Ending = "packets") -> None:
         """Count so many packets that these servers send to each other from now on.
 
         Older packets do not count: those that a cut has held back arrive all at once, and would complete any count.
         """
         self.packets, self._wanted, self._among, self._since = [], wanted, among, now
+        self._ending = ending
 
-    def hear(self, src: str, dst: str, sent: int) -> bool:
-        """A packet has arrived. Returns whether it completes the count."""
+    def hear(self, src: str, dst: str, sent: int, receivers: Collection[str] = ()) -> bool:
+        """A packet has arrived, and its handler sends to `receivers`. Returns whether it completes the count."""
         if self.is_complete or sent < self._since or src not in self._among or dst not in self._among:
             return False
-        self.packets.append((src, dst))
+        if self._counts(receivers):
+            self.packets.append((src, dst))
         return self.is_complete
+
+    def reply_class(self, index: int) -> str:
+        """One of `replies`. The index wraps around. Empty if there was no reply yet."""
+        return self.replies[index % len(self.replies)] if self.replies else ""
+
+    def _counts(self, receivers: Collection[str]) -> bool:
+        responds = any(name not in self.servers for name in receivers)
+        return self._ending == "packets" or responds or (self._ending == "broadcast" and len(receivers) > 1)

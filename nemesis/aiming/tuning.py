@@ -8,7 +8,7 @@ from typing import Final
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..plan import Move
-from ..scene import Restarted, Way
+from ..scene import Ending, Restarted, Rule, Way
 
 # Sharing the work (bench/aiming/scheduler.py)
 
@@ -109,6 +109,33 @@ STRANDED: Final = (0, 3, 16)
 KEEPS_KEY: Final = 1 / 5
 """The share of styles whose writes take one key. They show a write that is applied twice, and hide other harm."""
 
+# Walks of nodes and services (bench/aiming/node_scenes.py, sizes.py)
+
+RANDOM_RUNS_FIRST: Final = 20
+"""A search starts with this many random-fault runs. They find shallow bugs, and a seed alone reproduces them."""
+NODE_SERVERS: Final = (3, 5, 3, 4)
+NODE_KEYS, NODE_CLIENTS = 32, 10
+"""The cluster sizes that walks take in turn, and their keys and clients. Each stranded write occupies one of both."""
+NODE_STYLE: Final = 15
+PLAIN_STYLES: Final = 0.4
+"""The number of consecutive scenes in one style, and the share of styles that only isolate one leader after another."""
+SERVED_SCENES: Final = (0.1, 0.25, 0.5)
+"""The probability that a scene first waits until clients are served. That lets logs converge."""
+NODE_WRITES, NODE_STRANDED = (1, 4, 9), (0, 2, 6, 8)
+"""The most writes of such a scene, and the number of stranded writes."""
+ENDINGS: Final[tuple[dict[Ending, int], ...]] = (
+    {"broadcast": 2, "response": 3},
+    {"broadcast": 3, "response": 1, "packets": 1},
+    {"broadcast": 1, "response": 1, "packets": 3},
+)
+"""The weights of the events that end a scene. Plain styles use the first set."""
+HIDES, RACES, NODE_RESTARTS, FOLLOWER_LEAVES = (0, 0.9, 0.9), (0, 0, 0.5), (0, 0, 0.3, 0.8), (0.05, 0.5)
+"""The probabilities of these fields of a scene."""
+RULE_FAMILIES: Final[dict[Rule, str]] = {"restart": "kill", "redeliver": "old-messages", "admin": "admin"}
+"""The fault family that each standing rule needs."""
+REPLY_CLASSES: Final = (0, 0, 0, 1, 2, 3)
+"""The reply class of a rule. The first replies of a run are usually votes or promises."""
+
 # Runs with stalls (bench/aiming/stalls.py, stall_blame.py)
 
 SHORTEST_STALL, LONGEST_STALL = 20 * MILLISECOND, 400 * MILLISECOND
@@ -160,6 +187,19 @@ KEYS_AFTER_RESTART: Final = 2
 """So many of the latest keys are read again at a restarted server. A restart harms the end of a log."""
 MOST_STALLS: Final = 3
 """A walk ends when a majority has not served so many times. Such a system needs all its servers."""
+
+# The course of a walk of nodes or services (bench/driving/node_walk_course.py)
+
+MOST_OWED_READS: Final = 12
+"""A scene reads at most this many keys, those written last. Reads are most of the cost of a walk."""
+WRITE_ATTEMPTS: Final = 8
+"""A scene waits one failover time for its end, and checks this often that a write is in flight."""
+SPARE_CLIENTS: Final = 2
+"""Stranded writes leave this many clients free for reads."""
+BEFORE_HIDING: Final = 15 * MILLISECOND
+"""The time in which stranded writes reach an isolated server, and its last responses reach their clients."""
+RACE_PAUSE, REDELIVERY_INTERVAL = 1 / 3, 1 / 50
+"""The pause before a race and the time between two redeliveries, relative to the system's failover time."""
 
 # The course of an aimed run (aimer.py, bench/driving/aimed_course.py)
 

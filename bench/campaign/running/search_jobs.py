@@ -1,4 +1,4 @@
-"""Lets the search (bench/aiming/scheduler.py) plan the jobs of simulated servers, and tells it of their rows."""
+"""Lets the search (bench/aiming/scheduler.py) plan the jobs of simulated systems, and tells it of their rows."""
 
 from collections.abc import Collection, Sequence
 from math import inf
@@ -10,8 +10,9 @@ from msgspec.structs import replace
 from splitbrain.reports.effort import RunKind
 from splitbrain.reports.sites import RunSites
 
+from ...aiming.aims import is_traced
 from ...aiming.scheduler import Scheduler, kinds_of
-from ...aiming.site_table import key_of, read_table, write_tables
+from ...aiming.site_table import SiteTable, key_of, read_table, write_tables
 from ...definition.test import run_id
 from ...directories.names import SITES
 from .job import Job
@@ -34,13 +35,15 @@ class SearchJobs:
     ) -> None:
         self._runs, self._tests = runs, len(tests) or 1
         kinds = [kinds_of(job.test) for job in tests]
-        self._keys = {place: key_of(job.test) for place, job in enumerate(tests) if kinds[place] != ("drawn",)}
+        searched = {place: job for place, job in enumerate(tests) if kinds[place] != ("drawn",)}
+        self._keys = {place: key_of(job.test) for place, job in searched.items() if is_traced(job.test)}
         if campaign is not None and self._keys and not (campaign / SITES).exists():
             write_tables(campaign, {key: read_table(runs, key) for key in self._keys.values()})
         self._schedulers: dict[int, Scheduler] = {}
-        for place, key in self._keys.items():
-            job, wanted = tests[place], [kind for kind in kinds[place] if kind in only]
-            self._schedulers[place] = Scheduler(job.test, wanted, read_table(campaign or runs, key), job.fixed)
+        for place, job in searched.items():
+            wanted = [kind for kind in kinds[place] if kind in only]
+            table = read_table(campaign or runs, self._keys[place]) if place in self._keys else SiteTable()
+            self._schedulers[place] = Scheduler(job.test, wanted, table, job.fixed)
 
     def is_ready(self, job: Job) -> bool:
         """Whether the runs have ended from which this job learns."""
@@ -67,7 +70,7 @@ class SearchJobs:
 
     def save(self, last: float = inf) -> None:
         """Store the tables, with the jobs up to the number `last`. Raises RunDirectoryError if that fails."""
-        schedulers = self._schedulers.items()
-        tables = {self._keys[place]: each.final_table((last - place) / self._tests) for place, each in schedulers}
+        keys = self._keys.items()
+        tables = {key: self._schedulers[place].final_table((last - place) / self._tests) for place, key in keys}
         if tables:
             write_tables(self._runs, tables)

@@ -7,13 +7,15 @@ from functools import partial
 from typing import Any
 
 from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.disk_after_kill import after_kill
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.systems.node import ClientNode, Message
 from splitbrain.systems.storage import Disk, kind_of_write
 
-from ..nodes.host import Host
+from ..actions import Heard
+from ..nodes.host import SEND, Host
 from ..nodes.links import Link, Parcel, chance, pick, place
 from .loop import CALL, MESSAGE, TIMER, Loop
 from .old_messages import OldDatagrams, OldMessages, Received
@@ -50,6 +52,11 @@ class Simulator(Loop):
             describe = kind_of_write if self._platform is None else self._platform.kind_of_write
             self._write_watch = WriteWatch(self._hosts.values(), describe)
             self._aims.append(self._aim_at_writes)
+
+    def listen(self, count: PacketCount) -> None:
+        """Tell the count of each message between servers from now on, and of what its handler sends."""
+        count.servers = self.seen
+        self._aims.append(partial(self._count_message, count))
 
     @property
     def seen(self) -> Mapping[str, Host]:
@@ -216,6 +223,18 @@ class Simulator(Loop):
             self._writes = writes
             self._faults.fire_in_writes(writes.name, writes.seen, host)
             self._writes = None
+
+    def _count_message(self, count: PacketCount, host: Host, event: object) -> None:
+        sends = {output[1].dst: output[2] for output in host.outputs if output[0] == SEND}
+        if not sends.keys() <= count.servers.keys():
+            count.responder = host.name
+        _, _, _, src, subject, sent = self._pending[-1]
+        if subject is not event or src == host.name or src not in count.servers:
+            return
+        if sends.keys() == {src} and (reply := type(sends[src]).__name__) not in count.replies:
+            count.replies.append(reply)
+        if count.hear(src, host.name, sent, sends):
+            self.reports.append(Heard())
 
     def _repeat_old(self, host: Host, event: object) -> None:
         _, _, _, src, subject, sent = self._pending[-1]

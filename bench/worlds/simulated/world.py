@@ -8,6 +8,7 @@ from math import inf
 from typing import Any, Self
 
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.fault import Trigger, Unit
 from splitbrain.nemesis.injector import ADMIN, LeverInjector
 from splitbrain.nemesis.levers import Levers
@@ -290,6 +291,9 @@ class Simulation(BaseWorld[LeverInjector]):
     def epoch(self, name: str) -> int:
         """The number of restarts of a node."""
         return self._hosts[name].epoch
+
+    def _listen(self, count: PacketCount) -> None:
+        self._simulator.listen(count)
 
     def _heal(self) -> None:
         super()._heal()

@@ -37,7 +37,8 @@ def test_only_new_packets_between_present_servers_count():
         (lambda: Scene(by="cut"), "choose among partition, kill, pause"),
         (lambda: walk("none", "whole"), "list of splitbrain.Scene"),
         (lambda: run(walk("none", WHOLE, servers=2)), "at least 3 servers"),
-        (lambda: run(Test("raft", plan=walk("none", WHOLE).plan)), "a walk needs the programs of a server"),
+        (lambda: run(Test("raft", world="local", plan=walk("none", WHOLE).plan)), "a walk needs the simulator"),
+        (lambda: run(walk("none", Scene(hides=True))), "are for nodes and services"),
     ],
 )
 def test_a_walk_without_sense_is_refused(make, message):

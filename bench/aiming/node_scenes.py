@@ -1,0 +1,67 @@
+"""Draws the scenes of a walk for Python nodes and asyncio services.
+
+Consecutive scenes share a style, because a deep bug usually needs the same kind of step several times in a row.
+"""
+
+from collections.abc import Collection, Iterator
+from random import Random
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis.draws import weighted
+from splitbrain.nemesis.scene import Ending, Rule, Scene
+
+
+def node_scenes(
+    families: Collection[str], servers: int, random: Random, *, has_message_classes: bool
+) -> Iterator[Scene]:
+    """An endless walk in a group of this many servers that uses only these fault families."""
+    rules: list[Rule] = ["none"]
+    if has_message_classes:
+        rules += [rule for rule, family in tuning.RULE_FAMILIES.items() if family in families]
+    yield Scene(writes=1, ends_at="response")
+    while True:
+        if random.random() < tuning.PLAIN_STYLES:
+            yield from _plain_style(tuning.ENDINGS[0], servers, random)
+        else:
+            yield from _mixed_style(families, random.choice(rules), servers, random)
+
+
+def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> Iterator[Scene]:
+    """Isolate one leader after another."""
+    served, hides = random.choice(tuning.SERVED_SCENES), random.choice(tuning.HIDES)
+    writes, stranded = random.choice(tuning.NODE_WRITES), random.choice(tuning.NODE_STRANDED)
+    for _ in range(tuning.NODE_STYLE):
+        ending = weighted(endings, random)
+        yield Scene(
+            writes=random.randint(1, writes) if random.random() < served else 0,
+            ends_at=ending,
+            packets=random.randint(1, tuning.ELECTION_PACKETS * (servers // 2)) if ending == "packets" else 1,
+            stranded=stranded,
+            hides=random.random() < hides,
+            returns=random.choice(("first", "last")) if servers > 4 else "first",
+        )
+
+
+def _mixed_style(families: Collection[str], rule: Rule, servers: int, random: Random) -> Iterator[Scene]:
+    """Add restarts, pauses, races and a standing rule."""
+    ways = {way: weight for way, weight in random.choice(tuning.WAYS).items() if way in families}
+    restarts = random.choice(tuning.NODE_RESTARTS) if "kill" in families else 0
+    races = random.choice(tuning.RACES) if "pause" in families else 0
+    follower_leaves = random.choice(tuning.FOLLOWER_LEAVES)
+    reply_class = random.choice(tuning.REPLY_CLASSES) if rule in ("restart", "redeliver") else 0
+    keeps_key = random.random() < tuning.KEEPS_KEY
+    for scene in _plain_style(random.choice(tuning.ENDINGS), servers, random):
+        way = weighted(ways, random)
+        has_restart = way == "partition" and random.random() < restarts
+        yield replace(
+            scene,
+            leaves="follower" if random.random() < follower_leaves else "leader",
+            by=way,
+            restarts=weighted(tuning.RESTARTED, random) if has_restart else "nobody",
+            races=random.random() < races,
+            rule=rule,
+            reply_class=reply_class,
+            keeps_key=keeps_key,
+        )

@@ -1,0 +1,176 @@
+"""Adapts the walk (walk_course.py) to Python nodes and asyncio services.
+
+Their clients choose a server themselves and retry, so requests cannot be addressed. In return, the simulator shows
+what each handler sends. A scene can therefore end just as a server is elected or commits, before its peers hear of it.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.scene import Scene
+from splitbrain.systems.system import FaultModel
+
+from ..definition.test import Test
+from ..worlds.actions import Arm, Undo
+from .course import Until
+from .stepped_course import UNTIL_UNDONE, Steps
+from .walk_course import Attempt, WalkCourse
+from .walk_requests import Errand, WalkRequests
+
+_SIDE_FAULT: Final = UNTIL_UNDONE - 1
+"""The duration of other faults that the course ends itself. Only one fault per scene lasts `UNTIL_UNDONE`."""
+
+
+class NodeWalkCourse(WalkCourse):
+    def __init__(
+        self,
+        test: Test,
+        scenes: Sequence[Scene],
+        model: FaultModel,
+        groups: Mapping[str, str],
+        requests: WalkRequests,
+        first: int,
+    ) -> None:
+        super().__init__(test, scenes, model, groups, requests, first)
+        self._failover = model.failover or tuning.LEAST_ELECTION
+        self._clients = test.clients
+        self._hidden: dict[str, int] = {}
+        """The absent servers that clients cannot reach, each with its fault."""
+        self._redeliveries: dict[str, int] = {}
+        """The message class that is being redelivered, with its fault."""
+        self._contact = self._members[0]
+        """The server that is assumed to respond to all clients."""
+        requests.route_to(self._contact)
+
+    @property
+    def reported_changes(self) -> tuple[()]:
+        """None, because the trace shows each fault next to the message that triggered it."""
+        return ()
+
+    # The requests
+
+    def _serve(self, scene: Scene) -> Attempt:
+        """Find the server that responds, read the keys that were written since it was last read, and write."""
+        requests, deadline = self._requests, self._now + self._patience
+        while not (yield from self._complete(requests.read(self._contact, None))):
+            if self._now >= deadline:
+                return False
+            yield from self._sleep(tuning.PROBE_GAP)
+        self._contact = self.count.responder or self._contact
+        requests.route_to(self._contact)
+        for key in requests.owed.latest_owed_by(self._contact, tuning.MOST_OWED_READS):
+            if not (yield from self._complete(requests.read_key(self._contact, key, None))):
+                return False
+        if not scene.keeps_key:
+            requests.skip_key()
+        for _ in range(scene.writes - 1):
+            if not (yield from self._complete(requests.write(self._contact, None))):
+                return False
+        return True
+
+    def _complete(self, errand: Errand) -> Attempt:
+        """One request at a time reuses one client, which already knows the leader."""
+        yield Until(self._now + self._patience, lambda: errand.is_over)
+        self._requests.forget()
+        return errand.has_succeeded
+
+    def _start_write(self, scene: Scene) -> None:
+        if not scene.keeps_key:
+            self._requests.skip_key()
+        self._requests.write(self._contact, None)
+
+    def _strand_writes(self, scene: Scene, leaver: str) -> None:
+        """These writes go to the server that their clients know, which is usually the one that has just left."""
+        idle = self._clients - self._requests.in_flight
+        for _ in range(min(scene.stranded, idle - tuning.SPARE_CLIENTS)):
+            self._start_write(scene)
+
+    def _read_everywhere(self) -> Steps:
+        yield from self._serve(Scene(writes=1))
+
+    # The faults
+
+    def _play(self, scene: Scene) -> Steps:
+        if scene.writes or not self._requests.in_flight:
+            self._start_write(scene)
+        if scene.ends_at == "packets":  # In other scenes, the response to a read would be taken for a commit.
+            self._requests.work(self._contact, None)
+            self._requests.read(self._contact, None)
+        armed = self._apply_rule(scene)
+        if scene.races:
+            yield from self._race()
+        yield from self._await_ending(scene)
+        self._outbox += map(Undo, armed)
+        self._leader = self._acting_leader(scene)
+        self._change(scene)
+        self._reveal_present()
+        if scene.hides:
+            yield from self._hide([*self._absent][-1])
+
+    def _await_ending(self, scene: Scene) -> Steps:
+        """Keep a write in flight, because a client may give up during an election and leave nothing to commit."""
+        self.count.begin(scene.packets, self._present, self._now, scene.ends_at)
+        for _ in range(tuning.WRITE_ATTEMPTS):
+            yield Until(self._now + self._failover // tuning.WRITE_ATTEMPTS, lambda: self.count.is_complete)
+            if self.count.is_complete:
+                break
+            if not self._requests.in_flight:
+                self._start_write(scene)
+        yield from self._sleep(tuning.AT_ONCE)
+
+    def _acting_leader(self, scene: Scene) -> str:
+        """The receiver of the message that ended the scene, or else a server in a leading role."""
+        if scene.ends_at != "packets" and self.count.is_complete:
+            return self.count.packets[-1][1]
+        return max(self._present, key=lambda name: (self._leads(name), name == self.count.first_sender))
+
+    def _apply_rule(self, scene: Scene) -> list[int]:
+        """Start the scene's standing rule. Returns the faults that end with the scene."""
+        message_class = self.count.reply_class(scene.reply_class)
+        self._redeliver(message_class if scene.rule == "redeliver" else "")
+        if scene.rule == "admin":
+            self._inject(family="admin", lasts=self._failover)
+        if scene.rule == "restart" and message_class:
+            return [self._arm_restart(message_class, nth) for nth in range(1, len(self._members) + 1)]
+        return []
+
+    def _redeliver(self, message_class: str) -> None:
+        """The fault outlasts its scene if the next has the same rule: it knows only the messages since its start."""
+        if message_class in self._redeliveries:
+            return
+        self._outbox += map(Undo, self._redeliveries.values())
+        self._redeliveries.clear()
+        if message_class:
+            interval = int(tuning.REDELIVERY_INTERVAL * self._failover)
+            self._redeliveries[message_class] = self._inject(
+                family="old-messages", shape="servers", type=message_class, rate=1.0, delay=interval, lasts=_SIDE_FAULT
+            )
+
+    def _arm_restart(self, message_class: str, nth: int) -> int:
+        """The sender is back at once, so the messages on their way still reach it."""
+        sent = Trigger(moment="after_send", type=message_class, n=nth, after=self._now)
+        fault = Fault(unit=next(self._units), family="kill", on="trigger", at=sent, lasts=tuning.AT_ONCE)
+        self._outbox.append(Arm(fault))
+        return fault.unit
+
+    def _race(self) -> Steps:
+        """Pause the whole group until its timers are due, so that several servers start an election at once."""
+        yield from self._bring_all_back()
+        yield from self._sleep(tuning.ECHO)
+        pause = int(tuning.RACE_PAUSE * self._failover)
+        self._inject(family="pause", on=",".join(self._members), lasts=pause)
+        yield from self._sleep(pause)
+
+    def _hide(self, server: str) -> Steps:
+        """Otherwise retries give both sides of the partition the same commands, and their logs do not diverge."""
+        yield from self._sleep(tuning.BEFORE_HIDING)
+        self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=server, lasts=_SIDE_FAULT)
+
+    def _reveal_present(self) -> None:
+        self._outbox += [Undo(self._hidden.pop(server)) for server in self._present if server in self._hidden]
+
+    def _bring_all_back(self) -> Steps:
+        yield from super()._bring_all_back()
+        self._reveal_present()

@@ -1,0 +1,101 @@
+"""Walks of Python nodes: their triggers, their place in a search, and their failures."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import Outline, Plan, Scene, Test, run
+from splitbrain.bench.aiming.scheduler import Scheduler, kinds_of
+from splitbrain.bench.aiming.site_table import SiteTable
+from splitbrain.bench.aiming.walks import walking
+from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.shrinking.emit import emitted
+from splitbrain.bench.shrinking.search import shrink
+from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis.aiming.packet_count import PacketCount
+from splitbrain.reports.effort import Effort
+from splitbrain.reports.sites import RunSites
+
+COMMIT = Scene(writes=2, ends_at="response")
+
+
+def walk(system, *scenes, **options):
+    return Test(system, plan=Plan([], Outline("30s"), walk=scenes), servers=3, clients=10, keys=8, seed=1, **options)
+
+
+def planned(test, runs, fixed=()):
+    scheduler, tests = Scheduler(test, kinds_of(test), SiteTable(), fixed), []
+    for number in range(runs):
+        tests.append(scheduler.next_test(number, test).test)
+        scheduler.learn(number, 1000 if tests[-1].plan else 100, RunSites())
+    return tests
+
+
+@pytest.mark.parametrize(
+    ("ending", "counted"),
+    [("packets", [True, True, True]), ("broadcast", [False, True, True]), ("response", [False, False, True])],
+)
+def test_a_scene_ends_by_what_a_handler_sends(ending, counted):
+    count = PacketCount()
+    count.servers = dict.fromkeys(["s1", "s2", "s3"])
+    for receivers, expected in zip((["s2"], ["s2", "s3"], ["c0"]), counted, strict=True):
+        count.begin(1, count.servers, 0, ending)
+        assert count.hear("s2", "s1", 1, receivers) == expected
+
+
+def test_a_search_starts_with_plain_seeds_and_then_mixes_in_walks_of_several_sizes():
+    test = Test("paxos", seed=1)
+    tests = planned(test, 50)
+    assert tests[: tuning.RANDOM_RUNS_FIRST] == [test] * tuning.RANDOM_RUNS_FIRST
+    later = tests[tuning.RANDOM_RUNS_FIRST :]
+    assert {each.servers for each in later if each.plan} == {3, 4, 5}
+    assert {each for each in later if not each.plan} == {test}
+    assert {each.servers for each in planned(test, 30, fixed=["servers"])} == {test.servers}
+
+
+@pytest.mark.parametrize("options", [{"planner": 5}, {"faults": "kill"}, {"operations": 30}, {"servers": 2}])
+def test_options_that_a_walk_cannot_honor_leave_only_random_faults(options):
+    assert kinds_of(Test("paxos", **options)) == ("drawn",)
+
+
+def test_a_walk_uses_only_the_requested_faults():
+    scenes = walking(Test("paxos", faults="partition", seed=1), 300).plan.walk
+    used = {(each.by, each.restarts, each.races, each.rule) for each in scenes}
+    assert used == {("partition", "nobody", False, "none")}
+
+
+def test_walks_reach_every_group_of_a_sharded_store():
+    groups = {walking(Test("sharded", seed=seed), 1).plan.walk[0].group for seed in range(40)}
+    assert len(groups) == 4
+
+
+@pytest.mark.parametrize(
+    ("fields", "family"),
+    [({"rule": "restart"}, "kill"), ({"rule": "redeliver"}, "old-messages"), ({"races": True}, "pause")],
+)
+def test_rules_and_races_are_recorded_faults_with_an_effect(fields, family):
+    result = run(walk("paxos", COMMIT, *[Scene(ends_at="response", **fields)] * 4))
+    assert result.grade == "valid"
+    assert {each.family for each in result.record.effects if each.count} == {"partition", family}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("system", ["primary_backup", "paxos", "raft", "sharded"])
+def test_a_correct_store_passes(system):
+    assert run(walking(Test(system, seed=1, keys=32, clients=10), 30)).grade == "valid"
+
+
+@pytest.mark.slow
+def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    scenes, results = [replace(COMMIT, hides=True)] * 8, []
+    test = walk("paxos", *scenes, bug="ignores-votes", goal="linearizable")
+    row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=Effort("walk")), tell=results.append)
+    assert row.grade == "invalid"
+    assert command(["replay", row.directory]) == 1
+    names = {"__file__": str(Path("test_walk.py").absolute())}
+    exec(emitted(results[0]), names)
+    assert names["TEST"] == results[0].test
+    assert len(shrink(results[0]).result.history) <= 6
