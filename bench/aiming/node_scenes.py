@@ -55,12 +55,13 @@ def _mixed_style(families: Collection[str], rule: Rule, servers: int, random: Ra
     for scene in _plain_style(random.choice(tuning.ENDINGS), servers, random):
         way = weighted(ways, random)
         has_restart = way == "partition" and random.random() < restarts
+        if random.random() < races:  # Isolate the first winner, so that it cannot stop a second one.
+            scene = replace(scene, races=True, ends_at="broadcast", packets=1)
         yield replace(
             scene,
             leaves="follower" if random.random() < follower_leaves else "leader",
             by=way,
             restarts=weighted(tuning.RESTARTED, random) if has_restart else "nobody",
-            races=random.random() < races,
             rule=rule,
             reply_class=reply_class,
             keeps_key=keeps_key,

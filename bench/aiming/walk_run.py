@@ -25,7 +25,7 @@ from .search_run import QUOTED, SearchRun
 from .sizes import with_usual
 from .walk_blame import blame_scenes
 
-CHOICES: Final = ("servers", "keys")
+CHOICES: Final = ("servers", "keys", "clients")
 """The sizes that a system may mind, the likeliest first."""
 
 

@@ -61,6 +61,8 @@ def _suits_node_walks(test: Test) -> bool:
     """A walk sends its own reads and writes, so it needs a workload of keys whose length the user has left open."""
     if not test.rules.walks_nodes or not test.open_ended or {"operations", "rate"}.intersection(given(test)):
         return False
+    if is_users(test.workload):  # It may rely on the order of its requests.
+        return False
     _, workload = resolve(test)
     calls = workload.calls(test, stream(test.seed, "workload", "calls"))
     return bool(reads_of(workload, calls) and plain_writes(calls))

@@ -76,6 +76,13 @@ class NodeWalkCourse(WalkCourse):
         self._requests.forget()
         return errand.has_succeeded
 
+    def _start_requests(self, scene: Scene) -> None:
+        if scene.writes or not self._requests.in_flight:
+            self._start_write(scene)
+        if scene.ends_at == "packets":  # In other scenes, the response to a read would be taken for a commit.
+            self._requests.work(self._contact, None)
+            self._requests.read(self._contact, None)
+
     def _start_write(self, scene: Scene) -> None:
         if not scene.keeps_key:
             self._requests.skip_key()
@@ -93,14 +100,11 @@ class NodeWalkCourse(WalkCourse):
     # The faults
 
     def _play(self, scene: Scene) -> Steps:
-        if scene.writes or not self._requests.in_flight:
-            self._start_write(scene)
-        if scene.ends_at == "packets":  # In other scenes, the response to a read would be taken for a commit.
-            self._requests.work(self._contact, None)
-            self._requests.read(self._contact, None)
-        armed = self._apply_rule(scene)
         if scene.races:
             yield from self._race()
+        else:
+            self._start_requests(scene)
+        armed = self._apply_rule(scene)
         yield from self._await_ending(scene)
         self._outbox += map(Undo, armed)
         self._leader = self._acting_leader(scene)
@@ -133,7 +137,9 @@ class NodeWalkCourse(WalkCourse):
         if scene.rule == "admin":
             self._inject(family="admin", lasts=self._failover)
         if scene.rule == "restart" and message_class:
-            return [self._arm_restart(message_class, nth) for nth in range(1, len(self._members) + 1)]
+            # In a race only the old leader votes. A candidate that restarts after a refusal would drop out.
+            servers = ",".join(filter(self._leads, self._members) if scene.races else self._members)
+            return [self._arm_restart(servers, message_class, nth) for nth in range(1, len(self._members) + 1)]
         return []
 
     def _redeliver(self, message_class: str) -> None:
@@ -148,16 +154,20 @@ class NodeWalkCourse(WalkCourse):
                 family="old-messages", shape="servers", type=message_class, rate=1.0, delay=interval, lasts=_SIDE_FAULT
             )
 
-    def _arm_restart(self, message_class: str, nth: int) -> int:
+    def _arm_restart(self, servers: str, message_class: str, nth: int) -> int:
         """The sender is back at once, so the messages on their way still reach it."""
-        sent = Trigger(moment="after_send", type=message_class, n=nth, after=self._now)
+        sent = Trigger(moment="after_send", type=message_class, node=servers, n=nth, after=self._now)
         fault = Fault(unit=next(self._units), family="kill", on="trigger", at=sent, lasts=tuning.AT_ONCE)
         self._outbox.append(Arm(fault))
         return fault.unit
 
     def _race(self) -> Steps:
-        """Pause the whole group until its timers are due, so that several servers start an election at once."""
+        """Pause the whole group until its timers are due, so that several servers start an election at once.
+
+        Logs must converge first, or only one candidate could win.
+        """
         yield from self._bring_all_back()
+        yield Until(self._now + self._failover, lambda: not self._requests.in_flight)
         yield from self._sleep(tuning.ECHO)
         pause = int(tuning.RACE_PAUSE * self._failover)
         self._inject(family="pause", on=",".join(self._members), lasts=pause)

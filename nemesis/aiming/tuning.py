@@ -129,7 +129,7 @@ ENDINGS: Final[tuple[dict[Ending, int], ...]] = (
     {"broadcast": 1, "response": 1, "packets": 3},
 )
 """The weights of the events that end a scene. Plain styles use the first set."""
-HIDES, RACES, NODE_RESTARTS, FOLLOWER_LEAVES = (0, 0.9, 0.9), (0, 0, 0.5), (0, 0, 0.3, 0.8), (0.05, 0.5)
+HIDES, RACES, NODE_RESTARTS, FOLLOWER_LEAVES = (0, 0.9, 0.9), (0, 0.3), (0, 0, 0.3, 0.8), (0.05, 0.5)
 """The probabilities of these fields of a scene."""
 RULE_FAMILIES: Final[dict[Rule, str]] = {"restart": "kill", "redeliver": "old-messages", "admin": "admin"}
 """The fault family that each standing rule needs."""

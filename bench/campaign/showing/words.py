@@ -174,7 +174,8 @@ def totals(tally: Tally, *, files: bool = False) -> Iterator[Line]:
     for system, tested in sorted(tally.by_system.items()):
         yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
     for system, efforts in sorted(tally.efforts.items()):
-        yield Line(f"{name(system)}: {efforts.sentence(tally.sites.get(system, SiteCoverage()))}")
+        if system in tally.sites or efforts.runs.keys() != {"drawn"}:
+            yield Line(f"{name(system)}: {efforts.sentence(tally.sites.get(system, SiteCoverage()))}")
     for system, sites in sorted(tally.sites.items()):
         if files and sites.tried:
             yield Line(f"{name(system)}: {sites.sentence}")

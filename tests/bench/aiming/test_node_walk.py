@@ -45,6 +45,7 @@ def test_a_scene_ends_by_what_a_handler_sends(ending, counted):
         assert count.hear("s2", "s1", 1, receivers) == expected
 
 
+@pytest.mark.slow
 def test_a_search_starts_with_plain_seeds_and_then_mixes_in_walks_of_several_sizes():
     test = Test("paxos", seed=1)
     tests = planned(test, 50)
@@ -66,6 +67,7 @@ def test_a_walk_uses_only_the_requested_faults():
     assert used == {("partition", "nobody", False, "none")}
 
 
+@pytest.mark.slow
 def test_walks_reach_every_group_of_a_sharded_store():
     groups = {walking(Test("sharded", seed=seed), 1).plan.walk[0].group for seed in range(40)}
     assert len(groups) == 4
