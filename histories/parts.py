@@ -36,9 +36,14 @@ class _Part(msgspec.Struct, frozen=True):
         overlaps = self.span[0] <= other.span[1] and other.span[0] <= self.span[1]
         return overlaps and not self.keys.isdisjoint(other.keys)
 
+    def may_belong_with(self, other: "_Part") -> bool:
+        """Files of one named client each need not overlap: a reader may start after the writer has ended."""
+        is_per_client = len(self.clients) == len(other.clients) == 1
+        return self.meets(other) or (is_per_client and not self.keys.isdisjoint(other.keys))
+
 
 def likely_parts(paths: Sequence[str], format: str | None, options: Options) -> Iterator[list[str]]:
-    """Groups of neighbouring files that have different clients, common keys and overlapping times."""
+    """Groups of neighbouring files that have different clients, common keys, and overlapping times or one client."""
     for neighbours in _neighbours(paths):
         groups: defaultdict[Hashable, list[list[_Part]]] = defaultdict(lambda: [[]])
         for part in sorted(_candidates(neighbours, format, options), key=lambda each: each.span[0]):
@@ -47,7 +52,7 @@ def likely_parts(paths: Sequence[str], format: str | None, options: Options) -> 
                 runs.append([])  # A client appears again, so another run begins.
             runs[-1].append(part)
         for run in (run for runs in groups.values() for run in runs):
-            if any(one.meets(other) for one, other in combinations(run, 2)):
+            if any(one.may_belong_with(other) for one, other in combinations(run, 2)):
                 yield sorted(each.path for each in run)
 
 

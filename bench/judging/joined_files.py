@@ -13,7 +13,7 @@ from splitbrain.histories.time_limit import OutOfTimeError, time_limit
 from .judge import Asked, CheckResult, judge, undecided
 from .readings import Alternative
 
-_QUESTION = "It depends on whether these files are one history (different clients, common keys, overlapping times):"
+_QUESTION = "It depends on whether these files are one history (different clients, common keys):"
 
 
 def name_of(paths: Sequence[str]) -> str:

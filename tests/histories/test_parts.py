@@ -64,3 +64,10 @@ def test_an_equal_verdict_raises_no_question(tmp_path: Path) -> None:
 
 def test_files_may_number_their_clients_alike(tmp_path: Path) -> None:
     assert check_paths(write(tmp_path, 6, "events.jsonl", client=1, delay=22), join=True) == 0
+
+
+def test_a_client_that_starts_after_another_has_ended_raises_the_question(tmp_path: Path) -> None:
+    header, _ = NOTATIONS["csv"]
+    (tmp_path / "a.csv").write_text(header + "1,write,k,5,10,15\n1,read,k,5,20,25\n")
+    (tmp_path / "b.csv").write_text(header + "2,read,k,null,30,35\n2,write,k,6,40,45\n2,read,k,6,50,55\n")
+    assert [check_paths([str(tmp_path)], join=join) for join in (None, True, False)] == [2, 1, 0]
