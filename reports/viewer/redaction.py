@@ -14,7 +14,7 @@ from .packing import packed, unpacked
 
 RUN_DATA: Final = re.compile(r'(?<=<script class="run-data" type="text/plain">)[^<]+')
 _PRIVATE: Final = re.compile(r"<!--private-->.*?<!--/private-->", re.DOTALL)
-"""The templates put these comments around tracebacks. Recorded text is escaped, so it cannot contain them."""
+"""The templates put these comments around tracebacks and logs. Recorded text is escaped, so it cannot have them."""
 
 
 def redacted_page(page: str) -> str:
@@ -26,7 +26,7 @@ def redacted_page(page: str) -> str:
 
 
 def redacted_trace(trace: Trace) -> Trace:
-    """The trace without functions, executed lines, exceptions, memory, and the content of disks and files."""
+    """The trace without functions, executed lines, exceptions, logs, memory, and the content of disks and files."""
     return replace(
         trace,
         events=tuple(map(_redacted_event, trace.events)),
@@ -40,12 +40,13 @@ def _redacted_data(text: str) -> str:
     data = unpacked(text)
     trace = redacted_trace(replace(data.trace, events=tuple(event for event, _ in data.rows)))
     rows = [(event, row_of(event, trace.keys)) for event in trace.events]
-    return packed(replace(data, trace=replace(trace, events=()), rows=rows, is_redacted=True))
+    return packed(replace(data, trace=replace(trace, events=()), rows=rows, logs=[], is_redacted=True))
 
 
 def _redacted_event(event: Event) -> Event:
     return replace(
         event,
+        text="(redacted)" if event.kind in ("log", "event") else event.text,  # Nodes log their tracebacks.
         changes=(),
         code=(),
         errors=(),

@@ -11,6 +11,7 @@ from samples.traced_run import page_of, traced_run
 from splitbrain import run
 from splitbrain.bench.cli import main
 from splitbrain.reports.record import Crash
+from splitbrain.reports.trace.schema import Event
 from splitbrain.reports.viewer.redaction import redacted_page
 
 
@@ -20,6 +21,14 @@ def test_both_runs_lose_their_source_state_and_tracebacks(secret: str) -> None:
     page = page_of(replace(traced_run(), record=record(crashes=(crash,)), trace=None), traced_run())
     assert secret in all_text(page)
     assert secret not in all_text(redacted_page(page))
+
+
+def test_logs_are_removed_because_they_can_have_tracebacks() -> None:
+    line = Event(id=0, time=0, kind="log", node="s1", text="    return self.table[key]")
+    page = page_of(traced_run(events=(line,)))
+    for secret in (line.text, "stored x", 'data-tab="logs"'):
+        assert secret in all_text(page)
+        assert secret not in all_text(redacted_page(page))
 
 
 @pytest.mark.slow

@@ -24,7 +24,7 @@ export function mountInspector(inspector, store) {
   const { run } = store;
   const title = element("div.toolbar.event-title");
   const details = element("dl.details");
-  fill(inspector, title, details, run.data.is_redacted && placeholder("This report omits source code and state."));
+  fill(inspector, title, details, run.data.is_redacted && placeholder("This report omits source, state and logs."));
   inspector.before(splitter(inspector, "width"));
   store.subscribe(["selection"], () => {
     const { event } = store.view.selection;
