@@ -35,7 +35,7 @@ WARNING_ROWS: Final = 4
 """Warnings get so many rows even beside a long verdict, because they may say that a pass means little."""
 ADVICE: Final = {
     "vacuous": "This run tested too little. Make `--faults none` pass, then try a longer --time or --timeout.",
-    "inert": "This run tested no fault. Try a longer --time, a higher --rate, or other --faults.",
+    "inert": "This run tested no fault. Try more --operations, a longer --time, a higher --rate, or other --faults.",
     "unknown": "This run has no verdict. If the check was too hard, try more --keys or fewer --clients.",
 }
 """The next step for the user after a run that neither passed nor failed."""

@@ -143,7 +143,10 @@ def _written(f: Value, given: Value) -> "Value | Anything":
 def nothing_acknowledged(columns: Columns) -> Iterator[str]:
     """A history in which nothing was ok proves nothing."""
     if len(columns) and OK not in columns.outcomes:
-        yield "no operation was ok, so there is nothing to check; look at the errors of the clients"
+        errors = (columns.values[number] for number in reversed(columns.error))
+        last_error = next(filter(None, errors), None)
+        hint = f"the last error was {show(last_error)}" if last_error else "look at the errors of the clients"
+        yield f"no operation was ok, so there is nothing to check; {hint}"
 
 
 def values_reused(columns: Columns) -> Iterator[str]:

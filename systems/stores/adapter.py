@@ -36,6 +36,9 @@ class StoreAdapter(Database):
     writes_to: str
     after_start: Callable[[Site], object] | None
 
+    # A backup may take its first connection for the primary's. The bench sees without one that a server listens.
+    _probes_internal_ports = False
+
     def prepare(self, site: Site) -> None:
         self.write_files(site, site.directory)
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from made_up_runs import SITES, STORE, MadeUpRuns
+from made_up_runs import RUN, SITES, STORE, MadeUpRuns
 from stored_plans import stored
 from traced import needs_tracer
 
@@ -18,6 +18,7 @@ from splitbrain import Budget, Fault, Request, Test, Trigger, Validity, lineariz
 from splitbrain.bench.campaign.running.in_process import Here
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.judging.stages import judging
+from splitbrain.reports.story import Story
 
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
 SEARCH = ["run", *TEST, "--until-failure", "--seeds", "8", "--shrink"]
@@ -239,3 +240,14 @@ def test_ctrl_c_in_a_later_checker_leaves_the_verdict_of_an_earlier_one():
     history = run(stored("stale backup")).history
     (judged,) = judging(history, [linearizable("kv"), Interrupted()], Budget())
     assert (judged.verdicts[0].validity, judged.interrupted) == (Validity.INVALID, True)
+
+
+def test_ctrl_c_in_the_rerun_of_an_explained_failure_ends_the_series(monkeypatch):
+    def step(phase):
+        if phase == "repeat":
+            raise KeyboardInterrupt
+
+    made = MadeUpRuns(monkeypatch, lambda had: "lost write", step)
+    monkeypatch.setattr(RUN._Analysis, "_story_of_programs", lambda _: (Story(sentences=()), None))
+    assert command(["run", *TEST, "--seeds", "3", "-j", "1", "--no-shrink"]) == 1
+    assert {each.test.seed for each in made.runs} == {1}

@@ -42,6 +42,11 @@ def test_nothing_acknowledged() -> None:
     )
 
 
+def test_nothing_acknowledged_quotes_the_last_error() -> None:
+    (text,) = lints(build([(0, "write", 1, None, "fail", 0, 1)], error="no quorum"))
+    assert text.endswith('the last error was "no quorum"')
+
+
 def test_values_written_again_and_again() -> None:
     history = build([(0, "write", value % 3, None, "ok", 2 * value, 2 * value + 1) for value in range(20)])
     [text] = lints(history)

@@ -117,3 +117,8 @@ def test_user_code_with_io_never_runs_in_the_bench() -> None:
 def test_malformed_declarations(declare: Any, message: str) -> None:
     with pytest.raises(UsageError, match=re.escape(message)):
         declare()
+
+
+def test_the_readiness_check_does_not_connect_to_a_server_without_clients() -> None:
+    grouped = adapter(groups={"server": Group(2, port=7000, clients=False), "gateway": Group(1)})
+    assert grouped.ready(site_of("n1", dial=lambda *_: pytest.fail("the backup got a connection")))
