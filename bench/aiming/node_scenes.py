@@ -23,9 +23,10 @@ def node_scenes(
     yield Scene(writes=1, ends_at="response")
     while True:
         if random.random() < tuning.PLAIN_STYLES:
-            yield from _plain_style(tuning.ENDINGS[0], servers, random)
+            scenes = _plain_style(tuning.ENDINGS[0], servers, random)
         else:
-            yield from _mixed_style(families, random.choice(rules), servers, random)
+            scenes = _mixed_style(families, servers, random)
+        yield from _with_rule(scenes, random.choice(rules), families, random)
 
 
 def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> Iterator[Scene]:
@@ -44,25 +45,29 @@ def _plain_style(endings: dict[Ending, int], servers: int, random: Random) -> It
         )
 
 
-def _mixed_style(families: Collection[str], rule: Rule, servers: int, random: Random) -> Iterator[Scene]:
-    """Add restarts, pauses, races and a standing rule."""
+def _mixed_style(families: Collection[str], servers: int, random: Random) -> Iterator[Scene]:
+    """Add kills, pauses and restarts, also of followers."""
     ways = {way: weight for way, weight in random.choice(tuning.WAYS).items() if way in families}
     restarts = random.choice(tuning.NODE_RESTARTS) if "kill" in families else 0
-    races = random.choice(tuning.RACES) if "pause" in families else 0
     follower_leaves = random.choice(tuning.FOLLOWER_LEAVES)
-    reply_class = random.choice(tuning.REPLY_CLASSES) if rule in ("restart", "redeliver") else 0
     keeps_key = random.random() < tuning.KEEPS_KEY
     for scene in _plain_style(random.choice(tuning.ENDINGS), servers, random):
         way = weighted(ways, random)
         has_restart = way == "partition" and random.random() < restarts
-        if random.random() < races:  # Isolate the first winner, so that it cannot stop a second one.
-            scene = replace(scene, races=True, ends_at="broadcast", packets=1)
         yield replace(
             scene,
             leaves="follower" if random.random() < follower_leaves else "leader",
             by=way,
             restarts=weighted(tuning.RESTARTED, random) if has_restart else "nobody",
-            rule=rule,
-            reply_class=reply_class,
             keeps_key=keeps_key,
         )
+
+
+def _with_rule(scenes: Iterator[Scene], rule: Rule, families: Collection[str], random: Random) -> Iterator[Scene]:
+    """Restarts come with more races, because a forgotten vote matters only if there is a second candidate."""
+    reply_class = random.choice(tuning.REPLY_CLASSES) if rule in ("restart", "redeliver") else 0
+    races = max(tuning.RACES) if rule == "restart" else random.choice(tuning.RACES)
+    for scene in scenes:
+        if "pause" in families and random.random() < races:  # Isolate the first winner before it stops a second one.
+            scene = replace(scene, races=True, ends_at="broadcast", packets=1)
+        yield replace(scene, rule=rule, reply_class=reply_class)

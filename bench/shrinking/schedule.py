@@ -31,7 +31,7 @@ POLISH: Final = 15
 
 def schedule(seeds: int) -> list[Pass]:
     """The passes of a search that can afford so many other `seeds` for each proposal."""
-    passes = [
+    passes: list[Pass] = [
         partial(_smaller_walk, seeds=seeds) if seeds else _shorter_walk,
         _first_cut,
         _cuts(cuts.without_long_waits, cuts.last_fault_by_site, cuts.faults_near_failure, cuts.searched_end),

@@ -117,8 +117,8 @@ NODE_SERVERS: Final = (3, 5, 3, 4)
 NODE_KEYS, NODE_CLIENTS = 32, 10
 """The cluster sizes that walks take in turn, and their keys and clients. Each stranded write occupies one of both."""
 NODE_STYLE: Final = 15
-PLAIN_STYLES: Final = 0.4
-"""The number of consecutive scenes in one style, and the share of styles that only isolate one leader after another."""
+PLAIN_STYLES: Final = 0.6
+"""The number of consecutive scenes in one style, and the share of styles in which only leaders leave, by partitions."""
 SERVED_SCENES: Final = (0.1, 0.25, 0.5)
 """The probability that a scene first waits until clients are served. That lets logs converge."""
 NODE_WRITES, NODE_STRANDED = (1, 4, 9), (0, 2, 6, 8)
@@ -129,7 +129,7 @@ ENDINGS: Final[tuple[dict[Ending, int], ...]] = (
     {"broadcast": 1, "response": 1, "packets": 3},
 )
 """The weights of the events that end a scene. Plain styles use the first set."""
-HIDES, RACES, NODE_RESTARTS, FOLLOWER_LEAVES = (0, 0.9, 0.9), (0, 0.3), (0, 0, 0.3, 0.8), (0.05, 0.5)
+HIDES, RACES, NODE_RESTARTS, FOLLOWER_LEAVES = (0, 0.9, 0.9), (0, 0, 0, 0.3), (0, 0, 0.3, 0.8), (0.05, 0.5)
 """The probabilities of these fields of a scene."""
 RULE_FAMILIES: Final[dict[Rule, str]] = {"restart": "kill", "redeliver": "old-messages", "admin": "admin"}
 """The fault family that each standing rule needs."""
