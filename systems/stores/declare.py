@@ -119,7 +119,7 @@ def store(
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups
     adapter.programs = _programs(adapter.command.values(), source.parent)
     adapter.starts_within = starts_within or Database.starts_within
-    return external(
+    system = external(
         name or source.stem,
         "a key-value store",
         adapter,
@@ -133,6 +133,8 @@ def store(
         defaults=defaults,
         world=world,
     )
+    # `external` takes a lone primary or gateway for part of an application, whose runs rarely have partitions.
+    return replace(system, fault_model=replace(system.fault_model, application=False))
 
 
 def _kinds_of(client: object) -> list[Kind]:

@@ -122,3 +122,9 @@ def test_malformed_declarations(declare: Any, message: str) -> None:
 def test_the_readiness_check_does_not_connect_to_a_server_without_clients() -> None:
     grouped = adapter(groups={"server": Group(2, port=7000, clients=False), "gateway": Group(1)})
     assert grouped.ready(site_of("n1", dial=lambda *_: pytest.fail("the backup got a connection")))
+
+
+def test_a_store_with_a_lone_primary_gets_the_faults_of_a_store():
+    groups = {"primary": Group(1), "backup": Group(2, clients=False)}
+    system = store(command=dict.fromkeys(groups, "sh"), groups=groups, port=6379, client=Redis())
+    assert not system.fault_model.application
