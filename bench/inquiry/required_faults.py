@@ -57,7 +57,10 @@ def with_point_of_no_return(trace: Trace, trials: Trials) -> Trace:
     if time is None:
         return trace
     trace = with_keys(trace, {events[time].id: Key("point of no return", ESSENTIAL)})
-    trace = with_field(trace, Field("Point of no return", f"{milliseconds(time - trace.origin)} ms", events[time].id))
+    trace = with_field(
+        trace,
+        Field("Point of no return", f"{milliseconds(time - trace.origin)} ms, with the same faults", events[time].id),
+    )
     return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=events[time].id))
 
 

@@ -44,12 +44,15 @@ def with_minimal_faults(trace: Trace, effects: Sequence[Effect], failed_at: int)
 
 
 def with_executed_twice(trace: Trace, index: Index, operations: Sequence[Operation]) -> Trace:
-    """Names the latest operation on the failure's keys that was executed twice, if there is one."""
+    """Names an operation that was executed twice: the write that the failing operation saw, else the latest."""
     concerned = [each for each in operations if not trace.keys or each.key is None or name(each.key) in trace.keys]
-    found = next(executed_twice(index, concerned, index.by_id[trace.failure]), None)
-    if found is None:
+    failure = index.by_id[trace.failure]
+    found = list(executed_twice(index, concerned, failure))
+    if not found:
         return trace
-    operation, first, second = found
+    outputs = [each.output for each in operations if each.index == failure.operation and each.output is not None]
+    observed = {each.index for each in concerned if each.input in outputs}
+    operation, first, second = next((each for each in found if each[0] in observed), found[0])
     invocation = index.invocations[operation]
     times = " and ".join(milliseconds(event.time - trace.origin) for event in (first, second))
     trace = with_field(
