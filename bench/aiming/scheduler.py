@@ -72,7 +72,7 @@ class Scheduler:
         self._fixed = {*fixed, *sizes.given(test)}
         self._ledger = _Ledger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
         self._has_independent_runs = "drawn" in kinds
-        self._random_runs_first = 0 if is_traced(test) else tuning.RANDOM_RUNS_FIRST
+        self._is_traced = is_traced(test)
         self._kinds: list[RunKind] = []
         """The kind of each run so far."""
         self._runs: dict[RunKind, list[int]] = {kind: [] for kind in ("drawn", *kinds)}
@@ -147,9 +147,13 @@ class Scheduler:
         return self._kinds[number]
 
     def _is_independent(self, number: int) -> bool:
-        offset = number - tuning.FIRST_INDEPENDENT
-        is_due = offset >= 0 and offset % tuning.INDEPENDENT_EVERY == 0
-        return self._has_independent_runs and (is_due or number < self._random_runs_first)
+        if not self._has_independent_runs:
+            return False
+        if self._is_traced:
+            offset = number - tuning.FIRST_INDEPENDENT
+            return offset >= 0 and offset % tuning.INDEPENDENT_EVERY == 0
+        offset = number - tuning.RANDOM_RUNS_FIRST
+        return offset < 0 or offset % tuning.NODE_WALK_EVERY > 0
 
     def _is_aimed_run_waiting(self) -> bool:
         return self._kinds[-1:] == ["aimed"] and not all(each in self._ended for each in self._teachers())

@@ -113,6 +113,8 @@ KEEPS_KEY: Final = 1 / 5
 
 RANDOM_RUNS_FIRST: Final = 20
 """A search starts with this many random-fault runs. They find shallow bugs, and a seed alone reproduces them."""
+NODE_WALK_EVERY: Final = 8
+"""After those, at most one run in this many is a walk, because a walk costs as much as many random-fault runs."""
 NODE_SERVERS: Final = (3, 5, 3, 4)
 NODE_KEYS, NODE_CLIENTS = 32, 10
 """The cluster sizes that walks take in turn, and their keys and clients. Each stranded write occupies one of both."""
