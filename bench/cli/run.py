@@ -56,7 +56,7 @@ SEARCHED: Final = 1000
         "splitbrain run etcd --faults kill,partition --time 30s",
     ),
     groups=OF_TESTS,
-    common=COMMON_OF_TESTS,
+    common=f"{COMMON_OF_TESTS} --operations",
 )
 @click.argument("system", shell_complete=completion.systems)
 @number(

@@ -136,6 +136,8 @@ def _require_sense(database: Database) -> None:
         if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]*", str(name)):
             advice = "begin with a letter, and go on with letters, digits, `_`, `-` or `.`"
             raise UsageError(f"{whose}.groups: {name!r} cannot name servers: {advice}")
+        if name == "c":
+            raise UsageError(f"{whose}.groups: 'c' cannot name servers, because c1 is a client: choose another name")
         if group.servers is not None and (type(group.servers) is not int or group.servers < 1):
             raise UsageError(f"{whose}.groups: {name} has {group.servers!r} servers: give 1 or more")
         _require_settings(f"{whose}.groups: {name}", group)

@@ -686,12 +686,12 @@ def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(
 ) -> None:
     assert splitbrain("demo") == 0
     out = capsys.readouterr().out
-    assert "s1 becomes leader, while s2 still acts as leader" in out
+    assert out.index("candidate → leader") < out.index("c0 → s2  Request f=read")
     assert out.index("\nINVALID  ") < out.index("with the bug taken out") < out.index("\nVALID  ")
     (report,) = (line.removeprefix("Report: ") for line in out.splitlines() if line.startswith("Report: "))
     assert Path(report).is_file()
     assert splitbrain("explain") == 1
-    assert "s1 becomes leader, while s2 still acts as leader" in capsys.readouterr().out
+    assert "candidate → leader" in capsys.readouterr().out
     command = next(line.strip() for line in out.splitlines() if line.startswith("  splitbrain "))
     assert splitbrain(*command.split()[1:]) == 1
     assert "Same as recorded" in capsys.readouterr().out

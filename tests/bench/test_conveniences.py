@@ -46,10 +46,10 @@ def test_help_has_groups_and_examples(printed):
     assert "x>=" not in text
 
 
-def test_help_describes_ten_commands_and_names_the_others(printed):
+def test_help_describes_eleven_commands_and_names_the_others(printed):
     text = printed(0, "help")
     described = [name for name in COMMANDS if f"\n  {name} " in text]
-    assert len(described) == 10
+    assert len(described) == 11
     assert set(COMMANDS) - set(described) <= set(re.findall(r"[\w-]+", text.partition("Other commands:")[2]))
 
 

@@ -50,8 +50,7 @@ def judge_by_everything(history):
         except SplitbrainError:
             continue
         if checked.grade == "valid":
-            orders = {"join", "leave", "move", "query"}
-            answered = sum(each.outcome == "ok" and each.f not in orders for each in checked.choice.history)
+            answered = sum(each.outcome == "ok" for each in checked.choice.history)
             assert checked.operations_judged == answered > 0, name
 
 
@@ -147,7 +146,6 @@ def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_ar
         ([("ping", None, None)], "--workload=ping"),
         ([("read", None, ()), ("add", 1, None)], "--workload=set"),
         ([("dequeue", None, None)], "--workload=queue"),
-        ([("join", "g3", True)], "--workload=sharded"),
         ([("send", 1, 0), ("poll", (("x", 0),), (("x", ()),))], "--workload=maelstrom_kafka"),
         ([("send", 1, 0), ("poll", 0, ())], "--workload=kafka"),
     ],
@@ -155,6 +153,12 @@ def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_ar
 def test_answers_that_prove_nothing_are_no_pass(calls, option):
     save(in_turn(calls), "h.jsonl")
     assert check("h.jsonl", option) in (2, 254)
+
+
+@pytest.mark.parametrize(("joined", "code"), [(True, 0), (False, 1)])
+def test_the_responses_of_the_shard_master_are_checked(joined, code):
+    save(in_turn([("join", "g3", joined)]), "h.jsonl")
+    assert check("h.jsonl", "--workload=sharded") == code
 
 
 def test_json_has_the_number_of_operations_judged(capsys):

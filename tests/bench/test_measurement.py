@@ -121,8 +121,9 @@ def test_the_headline_says_that_there_was_no_failover() -> None:
     pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
     record = run(Test(system="raft", seed=1, schedule=[pause])).record
     assert record.grade == "valid"
+    assert "0 failovers; faults: 1 pause" in record.sentence
     assert (
-        "0 failovers; faults: 1 pause; no failover before the heal, although faults took the leader away for up to "
+        "no failover before the heal, although faults took the leader away for up to "
         "60 ms: let the faults of the plan last longer"
     ) in record.sentence
     assert (
@@ -138,7 +139,8 @@ def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
     pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
     record = run(Test(system=f"{__name__}:never_fails_over", seed=1, schedule=[pause])).record
     assert record.tested.failover_missed
-    assert record.sentence.endswith("0 failovers; faults: 1 pause")
+    assert "0 failovers; faults: 1 pause" in record.sentence
+    assert "no failover" not in record.sentence
 
 
 def test_a_store_in_which_no_write_succeeds_is_vacuous() -> None:

@@ -229,7 +229,7 @@ class Simulator(Loop):
         if not sends.keys() <= count.servers.keys():
             count.responder = host.name
         _, _, _, src, subject, sent = self._pending[-1]
-        if subject is not event or src == host.name or src not in count.servers:
+        if subject is not event or src is None or src == host.name or src not in count.servers:
             return
         if sends.keys() == {src} and (reply := type(sends[src]).__name__) not in count.replies:
             count.replies.append(reply)

@@ -65,7 +65,7 @@ def test_a_connection_that_was_silent_for_long_is_made_anew(monkeypatch):
     """Its server may have ended it: ZooKeeper and ovsdb do so after ten seconds."""
     session, answers = opened(Store()), []
     for now in (100.0, 104.0, 108.0, 113.5, 114.0):
-        monkeypatch.setattr(sessions, "monotonic", lambda now=now: now)
+        monkeypatch.setattr(sessions.time, "monotonic_ns", lambda now=now: int(now * 1e9))
         answers.append(write(session).output)
     assert answers == [1, 1, 1, 2, 2]
 

@@ -108,7 +108,8 @@ class Maker:
 
     def invoked(self, process: int) -> Operation:
         last = next((each.f for each in reversed(self.operations) if each.process == process), "")
-        f = self.choose.choice(sorted(self.model.functions - (set() if self.shape.twice else {"decr"})))
+        functions = self.model.functions - {"peek"}  # Peeks go to another engine, with its oracle in test_monitors.py.
+        f = self.choose.choice(sorted(functions - (set() if self.shape.twice else {"decr"})))
         if "acquire" in self.model.functions and self.choose.random() < 0.7:
             f = "release" if last == "acquire" else "acquire"
         index = len(self.operations)
