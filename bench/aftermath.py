@@ -3,7 +3,6 @@
 import os
 import sys
 from collections.abc import Callable
-from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
@@ -47,7 +46,7 @@ def _reason(error: BaseException) -> str:
     from traceback import extract_tb  # It is slow to load.
 
     frame = extract_tb(error.__traceback__)[-1]
-    location = f"{Path(frame.filename).name}:{frame.lineno} in {frame.name}"
+    location = f"{os.path.basename(frame.filename)}:{frame.lineno} in {frame.name}"
     return f"internal error: {type(error).__name__}: {error} ({location}; set {TRACEBACK}=1 for the traceback)"
 
 

@@ -1,7 +1,6 @@
 """The limits, the memory and the progress of the work after a failure. Each made-up run costs one CPU second."""
 
 import json
-import re
 import subprocess
 import sys
 from contextlib import suppress
@@ -67,7 +66,7 @@ def test_explain_prints_the_stored_run_before_any_repeat(monkeypatch, capsys):
     printed = []
     made_up(monkeypatch, step=lambda phase: printed.append(capsys.readouterr().out))
     command(["explain", "--shrink"])
-    assert re.search(r"\d+ of [\d,]+ events", printed[0])
+    assert "Key events:" in printed[0]
 
 
 def test_shrink_repeats_no_trial_of_an_earlier_command_but_the_smallest(monkeypatch):

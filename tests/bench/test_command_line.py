@@ -692,7 +692,7 @@ def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(
     assert Path(report).is_file()
     assert splitbrain("explain") == 1
     assert "candidate → leader" in capsys.readouterr().out
-    command = next(line.strip() for line in out.splitlines() if line.startswith("  splitbrain "))
+    command = next(line.removeprefix("Reproduce: ") for line in out.splitlines() if line.startswith("Reproduce: "))
     assert splitbrain(*command.split()[1:]) == 1
     assert "Same as recorded" in capsys.readouterr().out
 
