@@ -324,4 +324,4 @@ def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure(toolchain: Callab
         1,
         1,
     ]
-    assert re.search(r"copy .* is lost", " ".join(Path("test_node.py").read_text().split()))
+    assert re.search(r"dropped copy", " ".join(Path("test_node.py").read_text().split()))
