@@ -44,6 +44,8 @@ class Requested:
         fields = {name: value for name, value in self.fields.items() if value not in (None, ())}
         if "faults" in fields:
             fields["faults"] = _merged_faults(fields["faults"])
+        if "include" in fields:
+            fields["include"] = ",".join(fields["include"])
         options = fields.pop("options", ())
         options += () if self.availability is None else (f"availability={self.availability}",)
         pairs = tuple(sorted(_pair(text) for text in options))
@@ -122,7 +124,7 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
         *flags,
         name,
         type=click.Choice(option.choices) if option.choices else str,
-        multiple=option.convert in (arguments.pairs, arguments.fault_names),
+        multiple=option.convert in (arguments.pairs, arguments.fault_names, arguments.file_patterns),
         metavar=option.metavar,
         shell_complete=completion.OF_OPTIONS.get(name),
         help=option.help,

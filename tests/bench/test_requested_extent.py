@@ -47,3 +47,7 @@ def test_repeated_faults_are_merged():
 def test_faults_that_cannot_be_merged_are_rejected(alone):
     with pytest.raises(UsageError, match="cannot be combined"):
         from_options("--faults", alone, "--faults", "kill")
+
+
+def test_repeated_includes_are_merged():
+    assert from_options("--include", "a", "--include", "b,c").include == "a,b,c"
