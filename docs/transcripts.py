@@ -72,6 +72,7 @@ class Reader:
     def _run(self, command: str) -> str:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("SPLITBRAIN_")}
         environment["SPLITBRAIN_DATE"] = "seeded"  # Else the output would change each day.
+        environment["COLUMNS"] = "120"  # Trace rows are cut to the terminal's width.
         environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         done = subprocess.run(command, shell=True, cwd=self._folder, env=environment, capture_output=True, text=True)
         if done.returncode and (done.returncode != 1 or not done.stdout):  # A failure that was found exits with 1.
