@@ -35,7 +35,10 @@ FINDINGS = ROOT / "benchmarks" / "findings"
 def test_the_map_of_the_architecture_names_every_folder() -> None:
     """A row of the table may name the folders inside its first one without their path."""
     named = set()
-    for line in (ROOT / "ARCHITECTURE.md").read_text().splitlines():
+    lines = (ROOT / "ARCHITECTURE.md").read_text().splitlines()
+    for layer in LAYERS:
+        lines += re.findall(rf"^\| `{layer}/.*", (ROOT / layer / "README.md").read_text(), re.MULTILINE)
+    for line in lines:
         names = re.findall(r"`((?:[a-z_]+/)+)`", line.partition(" | ")[0] if line.startswith("| `") else line)
         named |= {name if (ROOT / name).is_dir() else f"{names[0]}{name}" for name in names}
     folders = {f"{init.parent.relative_to(ROOT)}/" for layer in LAYERS for init in (ROOT / layer).rglob("__init__.py")}
