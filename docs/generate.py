@@ -75,7 +75,11 @@ def commands() -> str:
         rows, shared = [], {}
         for option in command.params:
             if isinstance(option, click.Option) and (record := option.get_help_record(context)):
-                flag, flags, text = max(option.opts, key=len), record[0], BOUNDS.sub("", record[1])
+                flag, flags, text = (
+                    max(re.findall(r"--[\w-]+", record[0].partition(" / ")[0]), key=len),
+                    record[0],
+                    BOUNDS.sub("", record[1]),
+                )
                 if (first := described.setdefault((flags, text), name)) == name:
                     described.setdefault((flags, text.partition("[default: ")[0].strip()), name)
                     own.setdefault(name, []).append(flag)

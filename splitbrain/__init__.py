@@ -74,6 +74,7 @@ if TYPE_CHECKING:
     from .nemesis.scene import Scene as Scene
     from .reports.record import RunRecord as RunRecord
     from .support.units import SECOND as SECOND
+    from .systems.database import Adapter as Adapter
     from .systems.database import Check as Check
     from .systems.database import Connection as Connection
     from .systems.database import Database as Database
@@ -130,7 +131,17 @@ _MODULES = {
     "nemesis.scene": ("Scene",),
     "reports.record": ("RunRecord",),
     "support.units": ("SECOND",),
-    "systems.database": ("Check", "Connection", "Database", "Group", "Program", "Refused", "Site", "Unknown"),
+    "systems.database": (
+        "Adapter",
+        "Check",
+        "Connection",
+        "Database",
+        "Group",
+        "Program",
+        "Refused",
+        "Site",
+        "Unknown",
+    ),
     "systems.external.declare": ("external",),
     "systems.node": ("ClientNode", "Context", "Message", "Node", "Storage"),
     "bench.worlds.services.declare": ("service",),
@@ -146,6 +157,7 @@ _HOME = {name: module for module, names in _MODULES.items() for name in names}
 
 _LATER = {
     "ANY",
+    "Adapter",
     "Aim",
     "Check",
     "SECOND",

@@ -9,6 +9,7 @@ import splitbrain
 
 NAMES = [
     "ANY",
+    "Adapter",
     "Aim",
     "Broken",
     "Budget",
@@ -97,6 +98,7 @@ NAMES = [
 
 
 LATER = {
+    "Adapter",
     "Command",
     "Http",
     "Lines",

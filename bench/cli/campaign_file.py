@@ -13,6 +13,7 @@ import click
 from splitbrain.errors import SplitbrainError, UsageError
 
 from ..campaign.running.job import Job
+from .former_names import RENAMED
 from .option_types import duration
 from .run_options import Requested, run_options
 
@@ -64,7 +65,7 @@ def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents
         for name in (TESTS, SEEDS, TIME, KNOWN):
             if name in table:
                 raise UsageError(f"{name} is for all tests: write it above the first [[{TESTS}]]")
-    tests = tuple(job for table in tables for job in _matrix({**shared, **table}, overrides))
+    tests = tuple(job for table in tables for job in _matrix(_current(shared) | _current(table), overrides))
     if SEEDS in data and TIME in data:
         raise UsageError(f"{SEEDS} and {TIME} exclude each other: leave one out")
     known = data.get(KNOWN, [])
@@ -77,6 +78,14 @@ def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents
         known=tuple(known),
         has_seed=any(SEED in each for each in (overrides, data, *tables)),
     )
+
+
+def _current(table: Mapping[str, Any]) -> dict[str, Any]:
+    """The table with the current names of its keys."""
+    for former, current in RENAMED.items():
+        if former in table and current in table:
+            raise UsageError(f"{former} is the former name of {current}: remove one of them")
+    return {RENAMED.get(name, name): value for name, value in table.items()}
 
 
 def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[Job]:

@@ -32,7 +32,7 @@ _GIBIBYTE: Final = 2**30
     groups={
         "Meaning of the history": "--model --level --workload --initial --isolated",
         "Reading the files": "--format --fields --answers --f --join --runs-dir",
-        "Search": "--engine --time --memory --configurations",
+        "Search": "--engine --time --memory --max-states",
         "Output": "--verbose --quiet --json --report",
     },
 )
@@ -105,9 +105,7 @@ _GIBIBYTE: Final = 2**30
     help="Time limit for reading and judging each history; a check that takes longer ends as unknown.",
 )
 @size("--memory", default=f"{BYTES // _GIBIBYTE}G", help="Maximum memory for the states that the checker explores.")
-@number(
-    "--configurations", default=CONFIGURATIONS, help="Maximum number of states that the checker explores for each key."
-)
+@number("--max-states", default=CONFIGURATIONS, help="Maximum number of states that the checker explores for each key.")
 @click.option(
     "--json", "as_json", is_flag=True, help="Print one JSON object for each history, with its verdicts and evidence."
 )
@@ -119,14 +117,14 @@ _GIBIBYTE: Final = 2**30
 )
 @isolation
 @verbosity_options
-def command(paths: tuple[str, ...], time: int, memory: int, configurations: int, runs_dir: str, **options: Any) -> int:
+def command(paths: tuple[str, ...], time: int, memory: int, max_states: int, runs_dir: str, **options: Any) -> int:
     """Judge each HISTORY, a file, a run directory, or a folder of them: is it linearizable? `-` is standard input.
 
     Prints one line for each history, and the evidence if there is only one history. A history that is not decided
-    within --time, --memory and --configurations is unknown. HISTORY may also be `latest`, or the id of a run.
+    within --time, --memory and --max-states is unknown. HISTORY may also be `latest`, or the id of a run.
     """
     paths = tuple(_located(path, runs_dir) for path in paths)
-    return check_paths(paths, Budget(time / SECOND, configurations, memory), **options)
+    return check_paths(paths, Budget(time / SECOND, max_states, memory), **options)
 
 
 def _located(path: str, runs: str) -> str:

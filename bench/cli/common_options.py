@@ -46,8 +46,8 @@ def budget(command: F) -> F:
     """The options that say what judging a run may use; `budget` is what they come to."""
 
     @wraps(command)
-    def combined(check_time: int, memory: int, configurations: int, **others: object) -> object:
-        return command(budget=Budget(check_time / SECOND, configurations, memory), **others)
+    def combined(check_time: int, memory: int, max_states: int, **others: object) -> object:
+        return command(budget=Budget(check_time / SECOND, max_states, memory), **others)
 
     options = (
         length(
@@ -59,7 +59,7 @@ def budget(command: F) -> F:
             "--memory", default=f"{BYTES // 1024**3}G", help="Maximum memory for the states that the checker explores."
         ),
         number(
-            "--configurations",
+            "--max-states",
             default=CONFIGURATIONS,
             help="Maximum number of states that the checker explores for each key.",
         ),

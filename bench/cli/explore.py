@@ -24,7 +24,7 @@ from ..exploring.problem import Bounds, Problem
 from ..exploring.traces import as_test, described
 from ..run import Recording
 from ..shrinking.emit import emitted
-from . import completion
+from . import completion, former_names
 from .common_options import runs_dir
 from .help import Command
 from .option_types import length, number, size
@@ -52,8 +52,9 @@ def search_options(command: F) -> F:
         bound("--waits", "Bound: times that all clocks advance by --wait. [default: 0]"),
         length("--wait", default="100ms", help="Length of a wait."),
         click.option(
-            "--goal",
+            "--fail-on",
             "goals",
+            cls=former_names.Option,
             multiple=True,
             metavar="NAME",
             help="Property to check: linearizable, invariants, or the name of one invariant; repeatable. "

@@ -12,17 +12,17 @@ Groups = Mapping[str, str]
 OF_TESTS: Final[Groups] = {
     "Seeds and many tests": "--seed --seeds --until-failure --for --max-failures --resume --name --keep "
     "--jobs --cluster --wait-for-workers --keep-bundle --test-time --test-memory",
-    "System": "--bug --servers --option --binary --upgrade --include --world --network --task-order --date",
+    "System": "--bug --servers --option --binary --upgrade --include --mode --network --task-order --date",
     "Clients": "--workload --clients --keys --operations --rate --timeout",
     "Faults": "--faults --time --beyond-tolerance --disposable --planner",
-    "Checking": "--goal --stop-on-violation --availability --check-time --memory --configurations "
+    "Checking": "--fail-on --stop-on-violation --availability --check-time --memory --max-states "
     "--shrink --shrink-time",
     "Remote hosts": "--host --hosts --known-hosts --host-key-check --identity --remote-python",
     "Output": "--verbose --quiet --json --junit --markdown --coverage --runs-dir --pcap --keep-data",
 }
 
 COMMON_OF_TESTS: Final = (
-    "--seed --seeds --until-failure --for --name --jobs --bug --servers --option --binary --world --workload "
+    "--seed --seeds --until-failure --for --name --jobs --bug --servers --option --binary --mode --workload "
     "--faults --time --verbose --json --junit"
 )
 """The flags that `--help` shows for a command that runs tests."""

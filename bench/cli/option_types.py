@@ -7,6 +7,8 @@ import click
 
 from splitbrain.support.units import UNITS, nanoseconds
 
+from .former_names import Option
+
 F = TypeVar("F", bound=Callable[..., Any])
 
 
@@ -21,7 +23,9 @@ def duration(text: str) -> int:
 def number(name: str, *, help: str, default: int | None = None, low: int = 1) -> Callable[[F], F]:
     """An option that takes a whole number, at least `low`."""
     shown = default is not None
-    return click.option(name, type=click.IntRange(min=low), metavar="N", default=default, show_default=shown, help=help)
+    return click.option(
+        name, cls=Option, type=click.IntRange(min=low), metavar="N", default=default, show_default=shown, help=help
+    )
 
 
 def length(name: str, *, help: str, default: str | None = None, may_be_zero: bool = False) -> Callable[[F], F]:

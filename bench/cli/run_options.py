@@ -21,7 +21,7 @@ from ..definition.arguments import Option
 from ..definition.test import OPTIONS, Test
 from ..driving.preparation import deploy, families, resolve, scheduled
 from ..worlds.choice import kind_of
-from . import completion
+from . import completion, former_names
 from .common_options import budget, hosts
 from .option_types import length, number
 
@@ -120,10 +120,12 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
         return length(*flags, help=option.help)
     if option.convert is arguments.flag:
         return click.option(*flags, is_flag=True, help=option.help)
+    choice = former_names.Mode() if option.convert is arguments.mode else click.Choice(option.choices)
     return click.option(
         *flags,
         name,
-        type=click.Choice(option.choices) if option.choices else str,
+        cls=former_names.Option,
+        type=choice if option.choices else str,
         multiple=option.convert in (arguments.pairs, arguments.fault_names, arguments.file_patterns),
         metavar=option.metavar,
         shell_complete=completion.OF_OPTIONS.get(name),

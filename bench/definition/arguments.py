@@ -29,6 +29,7 @@ from .hosts import Remote
 from .moves import parse
 from .probe import Probe
 from .workload import Workload
+from .world_names import world_of
 
 
 class Option(Struct, frozen=True):
@@ -50,6 +51,10 @@ class Option(Struct, frozen=True):
 def unchanged(_: str, given: Any) -> Any:
     """For names that are compared with all that there are when the test runs."""
     return given
+
+
+def mode(_: str, given: Any) -> str:
+    return world_of(given)
 
 
 def system_name(_: str, given: object) -> str:

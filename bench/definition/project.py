@@ -9,7 +9,17 @@ from splitbrain.errors import UsageError
 
 ISOLATED: Final = "--isolated"
 
-SHARED: Final = ("runs-dir", "verbose", "quiet", "shrink", "shrink-time", "check-time", "memory", "configurations")
+SHARED: Final = (
+    "runs-dir",
+    "verbose",
+    "quiet",
+    "shrink",
+    "shrink-time",
+    "check-time",
+    "memory",
+    "max-states",
+    "configurations",
+)
 """The keys that every command with such an option takes from the main table. They do not change a test."""
 
 HARMLESS: Final = (

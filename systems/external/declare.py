@@ -39,7 +39,8 @@ def external(
     servers: int = 3,
     defaults: Mapping[str, int] = MappingProxyType({}),
     isolation: str | Mapping[str, str] = System.isolation,
-    world: str = "local",
+    mode: str = "real",
+    world: str | None = None,
 ) -> System:
     """Declare a server with an adapter as a system under test.
 
@@ -63,10 +64,12 @@ def external(
         defaults: Other defaults for `time` (30 s), `operations`, `rate` (300; in the simulator 50), `timeout` (2 s),
             `clients` (6) and `keys` (5). Times are nanoseconds.
         isolation: The isolation level that transactions must have, or a level for each value of the option `isolation`.
-        world: Where the servers run without `--world`: "simulated", or "local" for real time.
+        mode: The default for `--mode`: "simulated" or "real".
+        world: The former name of `mode`.
     """
-    if world not in ("simulated", "local"):
-        raise UsageError(f'external() was given world={world!r:.80}: give "simulated" or "local"')
+    keyword, mode = ("mode", mode) if world is None else ("world", world)
+    if mode not in ("simulated", "real", "local"):
+        raise UsageError(f'invalid {keyword}={mode!r:.80}: expected "simulated" or "real"')
     _require_sense(database)
     if changes_members(database) and not tolerance.members:
         tolerance = replace(tolerance, members=one_of_many)
@@ -97,7 +100,7 @@ def external(
         options=options,
         isolation=isolation,
         defaults={**DEFAULTS, **defaults},
-        world=world,
+        world="local" if mode == "real" else mode,
     )
 
 

@@ -56,7 +56,7 @@ def store(
     failover: Duration | None = None,
     starts_within: Duration | None = None,
     defaults: Mapping[str, int] = {},
-    world: str = "simulated",
+    mode: str = "simulated",
 ) -> System:
     """Declare a key-value store by its start command and its requests. Raises UsageError for a malformed declaration.
 
@@ -91,7 +91,7 @@ def store(
         failover: As for `external`. Pass 0 if no server takes over from another.
         starts_within: The time that the servers have to start (by default 120 s), and then to accept a write (30 s).
         defaults: As for `external`.
-        world: As for `external`.
+        mode: As for `external`.
     """
     source = Path(sys._getframe(1).f_globals.get("__file__", "store.py")).resolve()
     for argument, given in {"fields": fields, "env": env, "files": files, "groups": groups, "options": options}.items():
@@ -131,7 +131,7 @@ def store(
         failover=failover,
         servers=servers,
         defaults=defaults,
-        world=world,
+        mode=mode,
     )
     # `external` takes a lone primary or gateway for part of an application, whose runs rarely have partitions.
     return replace(system, fault_model=replace(system.fault_model, application=False))

@@ -32,7 +32,7 @@ def test_the_goal_passes_over_an_invariant_and_says_so(unseen):
     assert (
         "excused: invariant accepted-first broken, which --goal linearizable does not count" in result.record.warnings
     )
-    assert "--goal linearizable" in result.record.command
+    assert "--fail-on linearizable" in result.record.command
 
 
 def test_the_goal_keeps_the_invariant_as_the_sign_of_a_wrong_answer():

@@ -271,7 +271,7 @@ def test_a_machine_without_the_tracer_is_told_why(
 def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFixture[str]) -> None:
     given = ("--servers", "1", "--operations", "3", "--timeout", "60s", "--faults", "none")
     assert command(["run", "maelstrom", "--bin", echoing("-1"), *given]) == 1
-    assert re.search("shrinks: splitbrain run .*--world simulated.* --until-failure", capsys.readouterr().out)
+    assert re.search("shrinks: splitbrain run .*--mode simulated.* --until-failure", capsys.readouterr().out)
 
 
 @pytest.mark.servers

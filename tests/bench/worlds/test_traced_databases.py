@@ -191,7 +191,7 @@ def test_a_failure_in_real_time_suggests_the_simulator_if_that_has_its_faults(fa
     test = Test("variants:plain", seed=7, faults=faults, network="proxies", beyond_tolerance=True)
     hints = [line.text for line in simulator_hint(test, record)]
     assert len(hints) == is_suggested
-    assert all("--faults kill --world simulated --seed 7" in hint for hint in hints)
+    assert all("--faults kill --mode simulated --seed 7" in hint for hint in hints)
     assert not any("--rate" in hint for hint in hints)
 
 
