@@ -4,7 +4,8 @@ from collections.abc import Callable, Sequence, Set
 from typing import Final
 
 from .crash_text import with_fatal_line
-from .record import EXACT_REPLAY, RunRecord
+from .names import anomaly_name, verdict_label
+from .record import COMMAND_LABELS, RunRecord
 from .story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
 from .trace.schema import CONTEXT, ESSENTIAL
@@ -36,12 +37,13 @@ def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
         title = with_fatal_line(violation.title) if violation.kind == "crash" else violation.title
         reason = clipped(plain(title.partition("; ")[0], 1_000), 160)
     else:
-        reason = violation.kind + ("" if violation.key is None else f" on key {violation.key}")
+        reason = violation.heading + ("" if violation.key is None else f" on key {violation.key}")
         is_named = violation.found_by == "linearizable" and violation.kind != "not linearizable"
         reason = f"not linearizable: {reason}" if is_named else reason
-    if violation.name not in reason:  # Campaigns and reports know the failure by this name.
-        reason += f" [{violation.name}]"
-    return Line(f"{record.grade.upper()}  {reason}", TONES[record.grade], verdict=True)
+    name = anomaly_name(violation.name)
+    if name not in reason:  # Campaigns and reports know the failure by this name.
+        reason += f" [{name}]"
+    return Line(f"{verdict_label(record.grade)}  {reason}", TONES[record.grade], verdict=True)
 
 
 def subject(record: RunRecord) -> str:
@@ -59,11 +61,11 @@ def again_lines(record: RunRecord, original: RunRecord | None = None) -> list[Li
     if not record.command:
         return []
     if record.grade == "valid":
-        return [Line(f"Again: {record.command}", "command")]
+        return [Line(f"{COMMAND_LABELS.get(record.again, 'Run again')}: {record.command}", "command")]
     before = [] if original is None else [Line(f"Original: {original.command}", "command")]
-    if record.again == EXACT_REPLAY:
-        return [Line(f"Reproduce: {record.command}", "command"), *before]
-    return [Line(f"This {record.again}:", "dim"), Line(f"  {record.command}", "command"), *before]
+    if record.again in COMMAND_LABELS:
+        return [Line(f"{record.command_label}: {record.command}", "command"), *before]
+    return [Line(f"{record.command_label}:", "dim"), Line(f"  {record.command}", "command"), *before]
 
 
 def warning_lines(warnings: Sequence[str], room: int, rows: Rows) -> list[Line]:
@@ -99,9 +101,9 @@ def counterexample(record: RunRecord, violation: Violation, room: int, rows: Row
 
 def _expected_and_actual(violation: Violation) -> str:
     """For example `Stale read on x: expected 1, got null`."""
-    anomaly = violation.kind[:1].upper() + violation.kind[1:]
+    anomaly = violation.heading[:1].upper() + violation.heading[1:]
     where = "" if violation.key is None else f" on {violation.key}"
-    return f"{anomaly}{where}: expected {either(violation.allowed)}, got {violation.answered}"
+    return f"{anomaly}{where}: expected {either(violation.allowed)}, got {violation.response}"
 
 
 def _shortened(evidence: list[Line], crux: Sequence[int], room: int, rows: Rows) -> list[Line]:

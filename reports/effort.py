@@ -38,16 +38,17 @@ class Efforts:
         self.with_servers.update(value for name, value in run.sizes if name == "servers")
 
     def sentence(self, sites: SiteCoverage) -> str:
-        """For example: 2 aimed runs stopped servers at 20 of 31 crash points; 1 run had drawn faults."""
+        """For example: 2 crash-point runs stopped servers at 20 of 31 crash points; 1 run had random faults."""
         runs = self.runs
         tried = f"{len(sites.tried):,} of {counted(len(sites.seen), 'crash point')}"
-        stopped = f"stopped servers at {tried}" if sites.seen else "saw no change of a file"
+        stopped = f"stopped servers at {tried}" if sites.seen else "saw no file changes"
         larger = "".join(f" ({walks:,} with {servers} servers)" for servers, walks in self.with_servers.items())
-        stall_points = counted(len(sites.stalled), "stall point")
+        stall_points = counted(len(sites.stalled), "location")
+        churn_runs = counted(runs["walk"], "quorum churn run")
         parts: dict[RunKind, str] = {
-            "aimed": f"{counted(runs['aimed'], 'aimed run')} {stopped}",
-            "walk": f"{counted(runs['walk'], 'walk')}{larger} changed the majority {counted(self.scenes, 'time')}",
-            "stall": f"{counted(runs['stall'], 'run')} let threads stand at {stall_points}",
-            "drawn": f"{counted(runs['drawn'], 'run')} had drawn faults",
+            "aimed": f"{counted(runs['aimed'], 'crash-point run')} {stopped}",
+            "walk": f"{churn_runs}{larger} changed the majority {counted(self.scenes, 'time')}",
+            "stall": f"{counted(runs['stall'], 'run')} suspended threads at {stall_points}",
+            "drawn": f"{counted(runs['drawn'], 'run')} had random faults",
         }
         return "; ".join(words for kind, words in parts.items() if runs[kind])

@@ -25,9 +25,9 @@ MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
 LONGEST_TERM: Final = 3
 """An anomaly of at most so many words is part of the name, as in `set: lost`."""
 
-EXCUSED: Final = "excused: "
+EXCUSED: Final = "ignored: "
 """The label of the warnings in `RunRecord.ignored`."""
-UNWEIGHED: Final = "the search had skipped time or chosen larger sizes, and no repeat has ruled that out as the cause"
+UNWEIGHED: Final = "the search skipped time or used larger sizes, and no rerun has ruled that out as the cause"
 """The warning for the doubt `control-pending`."""
 
 

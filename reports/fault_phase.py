@@ -92,7 +92,7 @@ def _sentences(record: RunRecord, history: History) -> Iterator[str]:
     part = f"{active / (end - record.started_at):.0%}"
     yield f"faults were active for {part} of the fault phase; the longest time without one was {duration(longest)}"
     if record.waited:
-        yield f"faults were delayed by {duration(record.waited)} in all, until clients were served again"
+        yield f"faults were delayed by {duration(record.waited)} in total while the system recovered"
     yield f"successes during the fault phase: |{_sparkline(found.succeeded)}| (in {found.parts} of {PARTS} slices)"
 
 

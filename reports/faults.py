@@ -8,6 +8,7 @@ from typing import Final, TypeVar
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.fault import NO_TARGET
 
+from .names import fault_name
 from .times import TimeFormat
 from .words import clipped, plain
 
@@ -61,7 +62,9 @@ def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
 def in_words(fault: Span, clock: TimeFormat) -> str:
     """A fault with its targets and times, as in `partition s1 | s2, s3 (0.500–2.000 s)`."""
     what = clipped(fault.detail or ", ".join(fault.targets), 200)
-    return f"{' '.join(filter(None, (plain(fault.family), what)))} ({clock.between(fault.start, fault.stop)})"
+    return (
+        f"{' '.join(filter(None, (plain(fault_name(fault.family)), what)))} ({clock.between(fault.start, fault.stop)})"
+    )
 
 
 def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
@@ -69,7 +72,7 @@ def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
     stops = [each.stop for each in faults if each.stop is not None]
     times = clock.between(min(each.start for each in faults), max(stops) if len(stops) == len(faults) else None)
     targets = clipped(" ".join(sorted({name for each in faults for name in each.targets})), 60)
-    return f"{plain(faults[0].family)}{targets and f' on {targets}'}, {len(faults)} times ({times})"
+    return f"{plain(fault_name(faults[0].family))}{targets and f' on {targets}'}, {len(faults)} times ({times})"
 
 
 def _ends(start: NemesisEvent, stop: NemesisEvent) -> bool:

@@ -6,10 +6,12 @@ must not follow later changes of wording.
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from .origin import CRASH, Origin, exit_name
-from .record import Doubt
+
+if TYPE_CHECKING:
+    from .record import Doubt
 
 WORDS: Final = 3
 """A finding of so few words is part of a name, as in `set: lost`."""
@@ -21,12 +23,12 @@ _ENDING: Final = re.compile(r"(?<=ended by itself)(?: at … s)?,? with code …
 _SIGNAL: Final = re.compile(r"ended by itself(?: at \S+ s)?,? with code (-\d+)")
 _LOGGED_ERROR: Final = re.compile(r"assert|panic|fatal|error|exception|terminate|is not true", re.IGNORECASE)
 _OPERATION: Final = re.compile(r"([^…]+), of (\S+)")
-_DOUBTS: Final[Mapping[Doubt, str]] = {
+_DOUBTS: Final[Mapping["Doubt", str]] = {
     "risky-move": "it fails only with ",
     "overloaded": "overloaded: ",
     "unchecked": "the check was interrupted; ",
 }
-_DOUBTS_IN_WARNINGS: Final[Mapping[Doubt, str]] = {
+_DOUBTS_IN_WARNINGS: Final[Mapping["Doubt", str]] = {
     "control-pending": "the search had skipped time or chosen larger sizes",
     "partial-workload": "this trial has only some of the requests",
 }
@@ -38,6 +40,12 @@ def states_of(sentence: str, warnings: Sequence[str]) -> dict[str, tuple[str, ..
     doubts += [doubt for doubt, start in _DOUBTS_IN_WARNINGS.items() for each in warnings if each.startswith(start)]
     ignored = tuple(each for each in warnings if each.startswith("excused: "))
     return {"doubts": tuple(doubts), "ignored": ignored}
+
+
+def server_count(facts: Mapping[str, str]) -> int:
+    """The number of servers in the facts of a run; 0 if they do not state it."""
+    found = re.search(r"(\d+) servers?$", facts.get("world", ""))
+    return int(found[1]) if found else 0
 
 
 def origin_of(cause: str, sentence: str = "", found_by: Sequence[str] = ()) -> Origin:

@@ -29,7 +29,7 @@ from .judged_run import JudgedRun
 from .order_layout import Bar, Layout, layout
 from .stuck_point import elided
 from .times import format_of
-from .words import answer, clipped, name, plain, request
+from .words import OK, answer, clipped, name, plain, request
 
 KEYS, STATES = 3, 8
 """Maximum number of keys whose order is drawn, and of states that are listed for a wrong answer."""
@@ -67,7 +67,7 @@ class Linearization:
     is_valid: bool
     drawings: Sequence[Drawing] = ()
     keys: int = 0
-    excuse: str = "The order was not found in the few seconds that a report may take"
+    excuse: str = "No order was found within the report's time limit"
 
 
 def linearization_of(
@@ -84,7 +84,7 @@ def linearization_of(
             try:
                 return _linearization(run, adapted or run.history, model, verdict)
             except Exception as error:  # A user's model meets states here that the checker has never given it.
-                return Linearization(bool(verdict), excuse=f"Following the model raised {error!r}")
+                return Linearization(bool(verdict), excuse=f"The model raised {error!r}")
     return None
 
 
@@ -139,8 +139,8 @@ class _Words:
         first = len(order.operations) - len(order.points) + 1
         for number, point in enumerate(order.points, first):
             before, after = _apart(self._states(point.before), self._states(point.after))
-            remark = "" if point.operation.outcome == "ok" else " (without an answer, it may take effect at any time)"
-            facts = {"Place in the order": f"{number:,}{remark}", "State before": before, "State after": after}
+            remark = "" if point.operation.outcome == "ok" else " (no response, so it may take effect at any time)"
+            facts = {"Position": f"{number:,}{remark}", "State before": before, "State after": after}
             yield self._bar(point.operation, "placed", facts, after if after != before or number == first else "")
 
     def _unplaced(self, order: Order, operations: Sequence[Operation]) -> Iterator[Bar]:
@@ -154,7 +154,7 @@ class _Words:
             yield self._bar(end.operation, "stuck", {f"In state {row.state}": row.reason for row in rows})
         others = [each for each in operations if each.index not in placed and each.call < last]
         for each in [each for each in others if (each.return_ or each.call) >= first][-WINDOW // 2 :]:
-            yield self._bar(each, "unplaced", {"Not in the order": _WHY_UNPLACED[each.outcome]})
+            yield self._bar(each, "unplaced", {"Not linearized": _WHY_UNPLACED[each.outcome]})
 
     def _bar(self, operation: Operation, role: str, facts: Mapping[str, str], state: str = "") -> Bar:
         known = {
@@ -171,24 +171,24 @@ class _Words:
         if (writer := refusal.left_by) is not None:
             origin = f"{self._names[writer.process]}'s {request(writer)}"
             origin += f" ({when})" if (when := self._clock.between(writer.invoked, writer.completed)) else ""
-            origin += "" if writer.outcome == "ok" else ", which got no answer"
+            origin += "" if writer.outcome == "ok" else ", which got no response"
         else:
-            origin = "the start" if refusal.state == self._model.initial else "an earlier operation"
+            origin = "the initial state" if refusal.state == self._model.initial else "an earlier operation"
         return StateRow(plain(self._states([refusal.state]), LONG), origin, self._reason(refusal, wrong))
 
     def _reason(self, refusal: Refusal, wrong: Operation) -> str:
         if refusal.displaces is not None:
-            return f"the answer fits, but then {self._by(refusal.displaces)} has no place"
+            return f"the response fits, but then {self._by(refusal.displaces)} cannot be linearized"
         outputs = expected_outputs(self._model, refusal.state, wrong)
         if not outputs:
             return f"in this state, the model does not allow {self._by(wrong)}"
         if len(outputs) == 1 and (elements := _other_elements(outputs[0], wrong.output)):
-            return f"the answer {elements}"
+            return f"the response {elements}"
         allowed = renamed(expected_text(self._model, refusal.state, wrong), self._names)
         if not allowed:
-            return f"the model does not allow the answer {answer(wrong, LONG)} here"
+            return f"the model does not allow the response {answer(wrong, LONG)} here"
         allowed, answered = _apart(allowed, value_text(wrong.output))
-        return f"the answer would be {allowed}, not {answered}"
+        return f"expected {allowed}, got {answered}"
 
     def _by(self, operation: Operation) -> str:
         return f"{self._names[operation.process]}'s {_label(operation, LONG)}"
@@ -199,9 +199,9 @@ class _Words:
 
 
 _WHY_UNPLACED: Final = {
-    "ok": "the order ends before its answer",
+    "ok": "the order ends before its response",
     "fail": "it failed, so it must have no effect",
-    "info": "it got no answer, and this order does not need it",
+    "info": "it got no response, and this order does not need it",
 }
 
 
@@ -210,7 +210,7 @@ def _label(operation: Operation, limit: int) -> str:
     asked, answered = request(operation, 10_000), answer(operation, 10_000)
     if operation.f == "cas":
         asked = asked.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
-    return clipped(asked, limit) + ("" if answered == "done" else f" → {elided(answered, limit)}")
+    return clipped(asked, limit) + ("" if answered == OK else f" → {elided(answered, limit)}")
 
 
 def _other_elements(allowed: object, answered: Value) -> str:
@@ -219,7 +219,7 @@ def _other_elements(allowed: object, answered: Value) -> str:
         return ""
     if not values.SIMPLE.issuperset(map(type, (*allowed, *answered))):
         return ""  # A model may keep other elements in a form of its own.
-    differences = {"lacks": allowed.difference(answered), "has in addition": frozenset(answered) - allowed}
+    differences = {"lacks": allowed.difference(answered), "unexpectedly contains": frozenset(answered) - allowed}
     return " and ".join(
         f"{verb} {clipped(value_text(those), LONG // 2)}" for verb, those in differences.items() if those
     )

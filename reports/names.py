@@ -4,7 +4,7 @@ JSON and stored runs keep their released identifiers. Output for people translat
 not in a table is displayed unchanged.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
 INCONCLUSIVE: Final = "inconclusive"
@@ -59,9 +59,21 @@ def anomaly_name(anomaly: str) -> str:
     return checker + colon + ANOMALIES.get(identifier, identifier)
 
 
+def group_name(name: str) -> str:
+    """The name of a failure group. The stored name of inconclusive runs starts with their grade."""
+    grade, colon, reason = name.partition(": ")
+    return anomaly_name(verdict_name(grade) + colon + reason)
+
+
 def status_name(status: str) -> str:
     """The status of a failure group in a campaign."""
     return STATUSES.get(status, status)
+
+
+def shown_facts(facts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
+    """The parameters of a run. They store the mode as `world`, and the mode `real` as `local`."""
+    for name, value in facts:
+        yield ("mode", value.replace("local", "real", 1)) if name == "world" else (name, value)
 
 
 def fault_name(family: str) -> str:

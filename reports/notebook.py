@@ -18,6 +18,7 @@ from .colours import FAULT, OUTCOMES
 from .explain import around, explain
 from .faults import Span, spans
 from .judged_run import JudgedRun
+from .names import verdict_label
 from .record import RunRecord
 from .templating import render_template
 from .timeline import Axis
@@ -65,7 +66,9 @@ def run_html(record: RunRecord, verdicts: Sequence[Verdict], history: History) -
 
 
 def _heading(grade: str, sentence: str) -> str:
-    return f'<p><b style="color:{COLOURS.get(grade, "#b07d00")}">{escape(grade.upper())}</b> {escape(sentence)}</p>'
+    return (
+        f'<p><b style="color:{COLOURS.get(grade, "#b07d00")}">{escape(verdict_label(grade))}</b> {escape(sentence)}</p>'
+    )
 
 
 def _evidence(verdicts: Sequence[Verdict], history: History, began: int | None) -> Iterator[str]:
@@ -101,7 +104,7 @@ def picture(
         for fault in faults
         if fault.start <= last and _end(fault, last) >= first
     ]
-    legend = {"succeeded (ok)": "ok", "refused (fail)": "fail", "no answer (info)": "info"}.items()
+    legend = {"succeeded (ok)": "ok", "failed (fail)": "fail", "no response (info)": "info"}.items()
     keys = [(word, OUTCOMES[kind]) for word, kind in legend if any(each.outcome == kind for each in operations)]
     keys += [("fault", f"{FAULT}55")] if drawn else []
     drawn += (

@@ -37,7 +37,7 @@ def latencies(history: History, axes: "Axes | None" = None) -> "Axes":
     origin = clock.origin if clock.is_in_seconds else first
     axes.set(xlabel="invoked (s)", ylabel="latency (ms)", yscale="log")
     if not has_durations(history):
-        axes.set_title("The times of this history only give an order, so they are no real latencies.")
+        axes.set_title("This history has only logical times, so these are not real latencies.")
     for number, fault in enumerate(active(spans(history.nemesis), first, last)):
         start, stop = fault.start - origin, (last if fault.stop is None else fault.stop) - origin
         label = "fault" if number == 0 else None

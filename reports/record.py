@@ -1,6 +1,5 @@
 """Everything that a report shows of one run, apart from its history."""
 
-import re
 from collections.abc import Iterable
 from typing import Literal, NamedTuple
 
@@ -8,6 +7,7 @@ import msgspec
 
 from splitbrain.nemesis.fault import Effect
 
+from . import legacy
 from .assertions import Assertion
 from .origin import Origin
 from .story import Story
@@ -18,7 +18,10 @@ Doubt = Literal["risky-move", "control-pending", "partial-workload", "overloaded
 """A state that qualifies the grade of a run. docs/reference/results.md describes each."""
 
 EXACT_REPLAY = "replays it exactly"
-"""The value of `RunRecord.again` for a command that needs no caveat."""
+SAME_SEED = "runs it again with the same seed"
+NO_PROMISE = "runs the same test again"
+COMMAND_LABELS = {EXACT_REPLAY: "Reproduce", SAME_SEED: "Reproduce", NO_PROMISE: "Run again"}
+"""The values of `RunRecord.again` that need no caveat, with their labels. Runs store them, so do not reword them."""
 
 
 class Size(NamedTuple):
@@ -140,6 +143,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     doubts: tuple[Doubt, ...] = ()
     ignored: tuple[str, ...] = ()
     """Those of the `warnings` that say why a failure does not count. They are always printed."""
+    server_count: int = 0
+    """0 in runs that releases up to 0.7 stored."""
 
     @property
     def is_complete(self) -> bool:
@@ -158,13 +163,13 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def servers(self) -> int:
-        """The number of servers, as the facts give it; 0 if they do not."""
-        found = re.search(r"(\d+) servers?$", dict(self.facts).get("world", ""))
-        return int(found[1]) if found else 0
+        """The number of servers; 0 if it is unknown."""
+        return self.server_count or legacy.server_count(dict(self.facts))
 
-    def before_shrinking(self) -> "RunRecord":
-        """The record beside the story of a smaller run: its command repeats this run, and not the one that is told."""
-        return msgspec.structs.replace(self, again=f"{self.again}, as it was before shrinking")
+    @property
+    def command_label(self) -> str:
+        """The words that introduce `command`: `Reproduce`, `Run again`, or a sentence with a caveat."""
+        return COMMAND_LABELS.get(self.again, f"This {self.again}")
 
     def size(self, operations: int) -> Size:
         """The size of the run, whose history has so many operations."""

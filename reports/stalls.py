@@ -13,13 +13,13 @@ RECENT: Final = SECOND
 
 
 def stall_sentence(stall: Effect, effects: Sequence[Effect] = ()) -> str:
-    """Such as: a thread of n1 stood for 91 ms in `store` (kv.c:41), before `pthread_mutex_lock`."""
+    """Such as: a thread of n1 was suspended for 91 ms in `store` (kv.c:41), before `pthread_mutex_lock`."""
     assert stall.place is not None
     server, start = stall.place.server, stall.started or 0
     length = "" if stall.stopped is None else f" for {max(1, round((stall.stopped - start) / MILLISECOND)):,} ms"
     kill = next(kills_during(stall, effects), None)
-    ending = kill and f"; then {server} {'lost its power' if kill.family == 'power' else 'was killed'}"
-    return f"a thread of {server} stood{length} {stall.place.words}{ending or ''}"
+    ending = kill and f"; then {server} {'lost power' if kill.family == 'power' else 'was killed'}"
+    return f"a thread of {server} was suspended{length} {stall.place.words}{ending or ''}"
 
 
 def kills_during(stall: Effect, effects: Sequence[Effect]) -> Iterator[Effect]:
@@ -35,8 +35,8 @@ def stall_before_crash(server: str, time: int, effects: Sequence[Effect]) -> str
     if not recent:
         return ""
     return (
-        f"a stall was under way when {server} crashed, or just before: {stall_sentence(recent[-1])}. "
-        "To confirm that this is a race of the server, let it sleep at that place"
+        f"{server} crashed during or just after a thread suspension: {stall_sentence(recent[-1])}. "
+        "To confirm the race, add a sleep at that location"
     )
 
 

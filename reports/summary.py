@@ -9,6 +9,7 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 
 from .crash_text import split_log
+from .names import anomaly_name, fault_name, shown_facts, verdict_label, verdict_name
 from .times import TimeFormat
 from .words import clipped, counted, duration, plain
 
@@ -56,7 +57,7 @@ def summary(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) 
 
 def headline(record: "RunRecord") -> Line:
     """The grade, and why."""
-    return Line(f"{record.grade.upper()}  {record.sentence}", TONES.get(record.grade, "unsure"), verdict=True)
+    return Line(f"{verdict_label(record.grade)}  {record.sentence}", TONES.get(record.grade, "unsure"), verdict=True)
 
 
 def details(
@@ -79,7 +80,7 @@ def details(
         *_faults(record, history),
         *(Line(f"warning: {plain(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
         *(story_lines(record, width) if smallest is None else _smallest(smallest, record.size(len(history)), width)),
-        *_again(record if smallest is None else record.before_shrinking()),
+        *_again(record, is_original=smallest is not None),
     )
 
 
@@ -100,7 +101,7 @@ def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
     from .judged_run import shrinkage
 
     yield Line("")
-    yield Line(f"{shrinkage(small, recorded)}, the run fails in the same way:", "strong")
+    yield Line(f"{shrinkage(small, recorded)}:", "strong")
 
 
 def violation_lines(violation: "Violation") -> Iterator[Line]:
@@ -136,25 +137,25 @@ def event_lines(record: "RunRecord") -> Iterator[Line]:
         return
     yield Line("")
     has_code = any(event.code for event in story.events)
-    below = "; below each, the lines that ran" if has_code else ""
-    yield Line(f"The events that bear on it (others are left out){below}:", "strong")
+    below = ", each with the lines that it executed" if has_code else ""
+    yield Line(f"Relevant events{below}:", "strong")
     first: dict[str, int] = {}
     for event in story.events:
         when = clock.at(event.time)
         yield Line(f"  {when}  {event.text}")
         if event.code:
             earlier = first.setdefault(event.code, event.time)
-            code = event.code if earlier == event.time or len(event.code) < 30 else f"as at {clock.at(earlier)}"
+            code = event.code if earlier == event.time or len(event.code) < 30 else f"same as at {clock.at(earlier)}"
             yield Line(f"  {'':{len(when)}}    {code}", "dim")
     if story.states:
-        yield from (Line(""), Line("The variables of the servers in the end:", "strong"))
+        yield from (Line(""), Line("Final server state:", "strong"))
         yield from (Line(f"  {text}") for text in story.states)
 
 
 def trail_lines(record: "RunRecord") -> Iterator[Line]:
     """Where the values of the counterexample were seen in the transfers and files of external programs."""
     for trail in record.story.trails if record.story else ():
-        yield from (Line(""), Line(f"{trail.heading} (a search for bytes can miss or mistake a value):", "strong"))
+        yield from (Line(""), Line(f"{trail.heading} (a byte search can miss or misidentify a value):", "strong"))
         yield from (Line(f"  {text}") for text in trail.lines)
 
 
@@ -167,7 +168,7 @@ def paint(lines: Sequence[Line]) -> "Text":
 
 def _facts(record: "RunRecord") -> Iterator[Line]:
     width = max((len(name) for name, _ in record.facts), default=0)
-    yield from (Line(f"  {name.ljust(width)}  {plain(value)}") for name, value in record.facts)
+    yield from (Line(f"  {name.ljust(width)}  {plain(value)}") for name, value in shown_facts(record.facts))
 
 
 def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> Iterator[Line]:
@@ -177,10 +178,12 @@ def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]
     for explanation in found[:MOST_EVIDENCE]:
         yield Line("")
         first, *rest = explanation.lines()
-        yield Line(f"{explanation.anomaly}: {first}", "bad")
+        yield Line(f"{anomaly_name(explanation.anomaly)}: {first}", "bad")
         yield from map(_evidence_line, rest)
     if len(found) > MOST_EVIDENCE:
-        yield Line(f"  … and evidence for {counted(len(found) - MOST_EVIDENCE, 'more key')} in the report", "dim")
+        yield Line(
+            f"  … and counterexamples for {counted(len(found) - MOST_EVIDENCE, 'more key')} in the report", "dim"
+        )
 
 
 def _evidence_line(text: str) -> Line:
@@ -206,7 +209,7 @@ def _verdicts(record: "RunRecord", verdicts: Sequence[Verdict]) -> Iterator[Line
     yield Line("")
     for verdict in verdicts:
         said = "nothing to check" if nothing and verdict.validity is Validity.VALID else verdict.reason
-        yield Line(f"{verdict.checker}: {verdict.validity}. {said}", tones[verdict.validity])
+        yield Line(f"{verdict.checker}: {verdict_name(verdict.validity)}. {said}", tones[verdict.validity])
 
 
 def _liveness(record: "RunRecord") -> Iterator[Line]:
@@ -218,7 +221,7 @@ def _liveness(record: "RunRecord") -> Iterator[Line]:
 def _operations(history: History) -> Iterator[Line]:
     from .latency import counts
 
-    rows = [("operations", "", "count", "median", "p99", "longest")]
+    rows = [("operations", "", "count", "median", "p99", "max")]
     for row in counts(history.operations):
         times = (duration(row.median), duration(row.p99), duration(row.longest))
         rows.append((plain(row.f), row.outcome, f"{row.count:,}", *times))
@@ -233,11 +236,13 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     from .fault_phase import under_faults
 
     clock = TimeFormat(record.started_at)
-    rows = [("faults", "on", "active", "effect")]
+    rows = [("faults", "targets", "active", "effect")]
     for effect in record.effects[:MOST_FAULTS]:
         what = effect.done + (f" ({effect.downgraded})" if effect.downgraded else "")
         on = clipped(effect.detail, 80) or ", ".join(effect.targets) or "–"
-        rows.append((f"{effect.family} #{effect.unit}", on, clock.between(effect.started, effect.stopped), what))
+        rows.append(
+            (f"{fault_name(effect.family)} #{effect.unit}", on, clock.between(effect.started, effect.stopped), what)
+        )
     yield Line("")
     for position, text in enumerate(_aligned(rows, left=4)):
         yield Line(f"  {text}", "dim" if position == 0 else "plain")
@@ -248,10 +253,10 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     yield from (Line(text) for text in under_faults(record, history))
 
 
-def _again(record: "RunRecord") -> Iterator[Line]:
+def _again(record: "RunRecord", *, is_original: bool) -> Iterator[Line]:
     if record.command:
         yield Line("")
-        yield Line(f"This {record.again}:", "dim")
+        yield Line(f"{record.command_label}{' (original run)' if is_original else ''}:", "dim")
         yield Line(f"  {record.command}", "command")
 
 

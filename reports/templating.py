@@ -16,6 +16,7 @@ from jinja2 import Environment, FileSystemBytecodeCache, FileSystemLoader, Stric
 from jinja2.bccache import Bucket
 from markupsafe import Markup
 
+from . import names
 from .summary import TONES
 from .words import clipped, counted, duration, either, plain
 
@@ -74,7 +75,8 @@ def _environment() -> Environment:
     )
     made.filters.update(clipped=clipped, counted=counted, duration=duration, either=either)
     made.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
-    made.filters.update(with_code=_with_code)
+    made.filters.update(with_code=_with_code, verdict=names.verdict_name, status=names.status_name)
+    made.filters.update(failure=names.group_name, fault=names.fault_name, facts=names.shown_facts)
     return made
 
 

@@ -4,6 +4,7 @@ from collections import Counter
 
 import msgspec
 
+from .names import fault_name
 from .words import counted
 
 
@@ -57,11 +58,11 @@ class Tested(msgspec.Struct, frozen=True, kw_only=True):
         if not self.episodes:
             during = "no faults"
         elif self.writes_during_faults is None:
-            during = f"{counted(self.succeeded_during_faults, 'answer')} during faults"
+            during = f"{counted(self.succeeded_during_faults, 'successful operation')} during faults"
         else:
             during = f"{counted(self.writes_during_faults, 'write')} during faults"
         if more := self.succeeded_after_crashes if self.writes is None else self.writes_after_crashes:
-            during += f" ({more:,} more with only permanent crashes)"
+            during += f" ({more:,} more after permanent crashes)"
         failovers = (
             counted(self.failovers, "failover") if self.failovers or (self.failovers == 0 and self.episodes) else ""
         )
@@ -70,7 +71,7 @@ class Tested(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def families(self) -> str:
         """The episodes, the most frequent family first, such as `3 kill, 1 partition`."""
-        return ", ".join(f"{count:,} {family}" for family, count in Counter(self.episodes).most_common())
+        return ", ".join(f"{count:,} {fault_name(family)}" for family, count in Counter(self.episodes).most_common())
 
 
 def _sum(one: int | None, other: int | None) -> int | None:

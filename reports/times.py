@@ -21,11 +21,11 @@ _DAY: Final = 86_400 * SECOND
 _WORDS: Final = {"numbers": "time", "positions": "event"}
 _LEGENDS: Final = {
     "clock": "Times are seconds since the run began.",
-    "nanoseconds": "Times are those of the file, in seconds.",
-    "numbers": "Times are those of the file.",
-    "dates": "Times are those of the file, without their dates.",
-    "positions": "The file has no times, so its events are counted from 1.",
-    "none": "The file has no times.",
+    "nanoseconds": "Times are the file's timestamps, in seconds.",
+    "numbers": "Times are the file's timestamps.",
+    "dates": "Times are the file's timestamps, without the date.",
+    "positions": "The file has no timestamps, so its events are numbered from 1.",
+    "none": "The file has no timestamps.",
 }
 
 

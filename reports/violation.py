@@ -14,11 +14,15 @@ from splitbrain.histories.operation import Operation
 from .clients import client_names
 from .explain import explanations
 from .failure import Failure, Graded, failure_of, first_sign
+from .names import anomaly_name
 from .record import Crash, Finding, RunRecord
-from .words import answer, clipped, counted, either, keyed_request, name, plain
+from .words import OK, answer, clipped, counted, either, keyed_request, name, plain
 
 HANDOUT: Final = "handout"
 """The name of the invariant under which a run records a demand of a lab case that was not met."""
+
+_STORED_RESPONSES: Final = {OK: "done", "failed": "refused", "no response": "no answer"}
+"""The released values of the JSON field `answered`, for the responses that are displayed differently."""
 
 _AT: Final = r"at (?:[\d.]+ s\b|(?:time|event) -?\d+(?:\.\d+)?|\d\d:[\d:]+\.\d+)"
 _TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
@@ -50,10 +54,15 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def expected(self) -> str:
-        """A sentence on the answers that would have been right; "" if they are unknown, or in `sentence` already."""
-        if not self.allowed or "it had to be" in self.sentence:
+        """A line with the allowed responses; "" if they are unknown."""
+        if not self.allowed:
             return ""
-        return f"Given the other answers, it had to be {either(self.allowed)}."
+        return f"Expected: {either(self.allowed)}"
+
+    @property
+    def response(self) -> str | None:
+        """`answered` for display."""
+        return next((shown for shown, stored in _STORED_RESPONSES.items() if stored == self.answered), self.answered)
 
     @property
     def heading(self) -> str:
@@ -61,7 +70,7 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
         if self.found_by == HANDOUT:
             return "failed lab case"
         if self.kind not in ("invariant", "check", "checker"):
-            return self.kind
+            return anomaly_name(self.kind)
         is_phrase = " " in self.found_by  # as the message of an assertion is
         return f"{self.kind} “{self.found_by}”" if is_phrase else f"{self.kind} {self.found_by}"
 
@@ -104,7 +113,7 @@ def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violat
         return Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason)
     wrong = next(each for each in named.operations if each.index == named.culprit)
     client = client_names(history.operations, history.labels)[wrong.process]
-    asked = f"{client} was answered {_answer(wrong)} to “{clipped(keyed_request(wrong), 30)}”"
+    asked = f"{client}'s {clipped(keyed_request(wrong), 30)} returned {_answer(wrong)}"
     return _wrong_answer(verdict, named, "checker", f"{asked} ({_first_finding(verdict)})")
 
 
@@ -112,8 +121,8 @@ def _unkept_promise(record: RunRecord) -> str:
     """The promise of liveness that the system broke, as a verb phrase."""
     since = record.liveness.since or 0
     if any(each.stopped is None or each.stopped > since for each in record.absences(record.effects)):
-        return "serve its clients without the servers that it may lose"
-    return "recover after the faults had ended" if record.faults_begun else "serve its clients, without any fault"
+        return "stay available during an outage that it must tolerate"
+    return "recover after the faults had ended" if record.faults_begun else "serve its clients, even without faults"
 
 
 def _answer(operation: Operation) -> str:
@@ -143,6 +152,7 @@ def _wrong_answer(
     unneeded = {evidence.culprit, *evidence.context, *evidence.optional}
     others = [each for each in evidence.operations if each.index not in unneeded and each.return_ is not None]
     earlier = [each for each in others if culprit is not None and each.precedes(culprit)] or others
+    response = None if culprit is None else answer(culprit, 200)
     return Violation(
         kind=kind,
         found_by=verdict.checker,
@@ -150,7 +160,7 @@ def _wrong_answer(
         key=None if evidence.key is None else name(evidence.key),
         operation=evidence.culprit,
         contradicts=max(earlier, key=lambda each: each.return_ or 0).index if earlier else None,
-        answered=None if culprit is None else answer(culprit, 200),
+        answered=response and _STORED_RESPONSES.get(response, response),
         allowed=evidence.answers,
         evidence=tuple(lines),
     )

@@ -12,6 +12,9 @@ from .implied_values import READS, WRITERS
 SHOWN: Final = 4
 """How many of the last elements are shown of a long list that a transaction has read."""
 
+OK: Final = "ok"
+"""The response of a successful operation that returns no value."""
+
 NO_CONNECTION: Final = "no connection"
 """The error of an operation begins with these words if its client could not connect."""
 
@@ -164,20 +167,20 @@ def noun(operation: Operation, limit: int = 60) -> str:
 
 
 def answer(operation: Operation, limit: int = 60) -> str:
-    """What came back: a value, `done`, `refused`, `found another value` or `no answer`."""
+    """What came back: a value, `ok`, `failed`, `found another value` or `no response`."""
     if operation.outcome == "info" or is_timed_out(operation):
-        return "no answer"
+        return "no response"
     if operation.outcome == "fail":
-        return NO_CONNECTION if (operation.error or "").startswith(NO_CONNECTION) else "refused"
+        return NO_CONNECTION if (operation.error or "").startswith(NO_CONNECTION) else "failed"
     if operation.f == "txn" and _steps(operation.output):
         found = (f"{key} = {value}" for f, key, value in _steps(operation.output) if f in ("read", "scan"))
-        return plain(", ".join(found) or "done", limit)
+        return plain(", ".join(found) or OK, limit)
     if operation.f == "cas" and isinstance(operation.output, bool):
-        return "done" if operation.output else "found another value"
+        return OK if operation.output else "found another value"
     if operation.f in ("create", "put-if", "delete-if") and isinstance(operation.output, bool):
-        return "done" if operation.output else "condition not met"
+        return OK if operation.output else "condition not met"
     if operation.output is None and operation.f not in (*READS, "dequeue", "pop"):
-        return "done"
+        return OK
     return show(operation.output, limit)
 
 

@@ -170,8 +170,8 @@ class Search:
         if kind_of_test(self._first.test).costly:
             with PRESSES.held(), self._progress.silent():
                 self._series.foretell(row)
-            blame = f"its place (at most {BLAME_SECONDS:g} s of CPU time) and " if row.plan else ""
-            self._progress(Progress(f"repeating seed {row.seed} for {blame}its story", 0, 0, KEEPS_FAILURE))
+            blame = f"locate the failure (at most {BLAME_SECONDS:g} s of CPU time) and " if row.plan else ""
+            self._progress(Progress(f"rerunning seed {row.seed} to {blame}record its trace", 0, 0, KEEPS_FAILURE))
 
     def _tell(self, row: Row) -> None:
         with PRESSES.held(), self._progress.silent():

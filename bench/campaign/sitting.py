@@ -93,12 +93,12 @@ class Sitting:
         done = len(self._done)
         size, tests = self._plan.size, len(self._plan.tests)
         many = (
-            f"{size:,} test{'s' * (size != 1)}"
+            f"{size:,} run{'s' * (size != 1)}"
             if size is not None
             else f"seeds from {self._plan.tests[0].test.seed} for {words.length(self._plan.seconds or 0)}"
         )
-        goes_on = f", {done:,} of them done" if done else ""
-        each = f", {tests} kinds of tests" if tests > 1 else ""
+        goes_on = f", {done:,} already done" if done else ""
+        each = f", {tests} configurations" if tests > 1 else ""
         return f"campaign {self._night.about.name}: {many}{goes_on}{each}, {where}"
 
     def run(self, executor: Executor) -> bool:
@@ -216,7 +216,7 @@ class Sitting:
             elif failure not in self._foretold:
                 self._foretold.add(failure)
                 name = self._tally.name_of(row.system)
-                self._screen.show([Line(f"note: a repeat of an example of {name} failed with {row.name}{doubt}")])
+                self._screen.show([Line(f"note: a rerun of an example of {name} failed with {row.name}{doubt}")])
 
     def _count_others(self, rows: Iterable[Repeat]) -> None:
         for row in rows:
@@ -258,7 +258,7 @@ class Sitting:
             durations.append(row.seconds)
             if row.tested is None and row.number in had_results:
                 self._screen.show(
-                    [Line(printable(f"note: seed {row.seed} of {row.system}, repeated: {row.sentence}"), "unsure")]
+                    [Line(printable(f"note: seed {row.seed} of {row.system}, rerun: {row.sentence}"), "unsure")]
                 )
 
         def progress() -> str:
@@ -306,7 +306,7 @@ class Sitting:
         seconds = time.monotonic() - self._begun
         text = words.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, self._left())
         failed = sum(bool(row.found_by) for row in self._early.unfinished())
-        return f"{text}; repeating {counted(failed, 'failed run')}" if failed else text
+        return f"{text}; rerunning {counted(failed, 'failed run')}" if failed else text
 
     @property
     def keeping_seconds(self) -> float:

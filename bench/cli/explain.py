@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import budget_of
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
-from splitbrain.reports.record import EXACT_REPLAY, RunRecord
+from splitbrain.reports.record import EXACT_REPLAY, NO_PROMISE, RunRecord
 from splitbrain.reports.summary import (
     Line,
     event_lines,
@@ -34,7 +34,7 @@ from ..definition.test import Test
 from ..directories.directory import Results, read_cost, read_results
 from ..directories.names import HISTORY, REPORT, RESULTS, SMALLEST
 from ..driving.preparation import provenance_of, resolve
-from ..driving.replay_command import NO_PROMISE, replay_command
+from ..driving.replay_command import replay_command
 from ..exits import INVALID, of_grade
 from ..inquiry.divergence import Observed, divergence
 from ..judging.stages import judging

@@ -122,11 +122,11 @@ def drive(
     except OverloadError as error:
         return Ending(str(error), is_overloaded=True)
     except WorldError as error:
-        return Ending(f"the run could not go on: {error}")
+        return Ending(f"the run could not continue: {error}")
     except OSError as error:
         if not (runner.operations and out_of_files(error)):
             raise
-        return Ending(f"the run could not go on: {OUT_OF_FILES}")
+        return Ending(f"the run could not continue: {OUT_OF_FILES}")
     except (ContractError, SystemExit) as error:
         was_hit = any(each.fault.in_first_start for each in runner.summary.units)
         if world.now == runner.summary.started_at and not was_hit:

@@ -48,7 +48,7 @@ class Absence:
             return missed
         if not self.fault.until_served:
             return f"{missed}, after a further {self.fault.family} of {names}"
-        return f"{missed}, while {names} {'was' if len(away) == 1 else 'were'} away"
+        return f"{missed}, while {names} {'was' if len(away) == 1 else 'were'} unavailable"
 
 
 def after_heal(

@@ -130,8 +130,8 @@ class Probes:
 
     def _sentence(self, f: str, why: str, threads: Sequence[int]) -> str:
         first, *others = (f"c{thread}" for thread in threads)
-        also = f" (nor for {', '.join(others)})" if others else ""
-        return f"client {first}: no {f} was ok within {self._bound / SECOND:g} s{why}{also}"
+        also = f" (same for {', '.join(others)})" if others else ""
+        return f"client {first}: no {f} succeeded within {self._bound / SECOND:g} s{why}{also}"
 
     def _give_up(self, thread: int) -> None:
         del self._left[thread][0]
@@ -185,7 +185,7 @@ class AnyClientProbes:
         half, end = tried + self._bound // 2, tried + self._bound
         if now >= end:
             self.since = tried
-            self.missed = (f"no {self._f} of any client was ok within {self._bound / SECOND:g} s{self._refused}",)
+            self.missed = (f"no {self._f} from any client succeeded within {self._bound / SECOND:g} s{self._refused}",)
             return DONE
         self.all_ask = self.all_ask or now >= half
         free = [thread for thread in context.free if self.all_ask or thread == self._first]

@@ -50,4 +50,4 @@ class Patience:
         op = self.unanswered
         if op is None:
             return ""
-        return f"client {op.node}: a {op.f} from before the heal got no answer within {bound / SECOND:g} s of the heal"
+        return f"client {op.node}: a pending {op.f} got no response within {bound / SECOND:g} s after the faults ended"

@@ -9,7 +9,7 @@ from splitbrain.checkers.stats import ERRORS, commonest_errors
 from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.failure import EXCUSED
-from splitbrain.reports.record import Crash, Doubt, Finding, RunRecord
+from splitbrain.reports.record import NO_PROMISE, Crash, Doubt, Finding, RunRecord
 from splitbrain.reports.scenes import place_of_walk
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.sites import faults_at_place, place_sentence
@@ -70,7 +70,7 @@ def record_of(
         sentence=sentence,
         facts=(*facts(test, servers), *played.world.facts),
         command=command(test),
-        again="runs the same test again" if played.interrupted else again(test, played.world.trace),
+        again=NO_PROMISE if played.interrupted else again(test, played.world.trace),
         healed_at=summary.healed_at,
         ended_at=summary.ended_at,
         effects=effects,
@@ -91,6 +91,7 @@ def record_of(
         cut_short=bool(played.interrupted),
         doubts=_doubts(played, interrupted),
         ignored=ignored,
+        server_count=servers,
     )
 
 
@@ -141,9 +142,9 @@ def _ignored_failures(measured: Measurement, judged: Verdicts) -> Iterator[str]:
     test, summary = measured.test, measured.played.summary
     for finding in summary.findings:
         if _is_ignored(finding, measured) and not _has_violation(judged):
-            yield f"{EXCUSED}{finding.title}, which --goal {test.goal} does not count"
+            yield f"{EXCUSED}{finding.title}, which --fail-on {test.goal} does not count"
     if not _is_elsewhere(test, measured.system):
-        yield from (f"{EXCUSED}after a fault beyond its model, {lost}" for lost in summary.lost)
+        yield from (f"{EXCUSED}after a fault outside the fault model, {lost}" for lost in summary.lost)
     yield from summary.ignored
     yield from _excused(summary.crashes)
 
@@ -187,7 +188,7 @@ def _excused(crashes: Sequence[Crash]) -> Iterator[str]:
     for node, count in times.items():
         first = next(crash for crash in crashes if crash.node == node and crash.excuse)
         again = f" (the first of {count} times)" if count > 1 else ""
-        why = "and no other fault" if first.excuse == "idle" else "of which its fault model promises nothing"
+        why = "and no other fault" if first.excuse == "idle" else "which is outside the fault model"
         yield f"{EXCUSED}after {first.excuse}, {why}, {first.sentence}{again}; see its log"
 
 
@@ -201,6 +202,6 @@ def _unconfirmed_reads(servers: ServerRecord | None, judged: Verdicts) -> tuple[
     more = f" and {count - SHOWN_READS:,} more" if count > SHOWN_READS else ""
     advice = "" if wrong else "; try more seeds to see whether such a read can be stale"
     return (
-        f"{count:,} {'read was' if count == 1 else 'reads were'} answered sooner than the faults let the server "
-        f"ask a majority, so no quorum confirmed the value: operation {first}{more}{advice}",
+        f"{count:,} {'read was' if count == 1 else 'reads were'} served faster than a quorum round trip "
+        f"under the active faults, so no quorum confirmed the value: operation {first}{more}{advice}",
     )

@@ -34,7 +34,7 @@ OTHER_KINDS: Final = 10 * SECOND
 """How long one kind of operation may fail while writes succeed, unless the adapter states `starts_within`."""
 PAUSE: Final = 50 * MILLISECOND
 """The time between a failure and the next try."""
-SEE_LOGS: Final = "See the logs of the services, and adapter.log"
+SEE_LOGS: Final = "See the service logs and adapter.log"
 SLOW_CLUSTER: Final = "See the servers' logs, or set `starts_within` for a cluster that needs longer"
 OF_MISSING_KEY: Final = "of a missing key"
 DECLARE_RESPONSES: Final = (
@@ -238,9 +238,9 @@ class EachKind(WarmUp):
             return _not_served(f"no {failure.op.f} succeeded", self._patience, failure)
         clients = ", ".join(f"c{thread}" for thread in self._unserved)
         return (
-            f"before any fault, no {failure.op.f} of {clients} succeeded within {self._patience / SECOND:g} s, "
-            f"although one of {self._written.op.node} did: {_error(failure.completion)}. If only a leader takes "
-            "writes, let each client try all of site.servers(); if not every client is to be served, set liveness=None"
+            f"before any fault, no {failure.op.f} from {clients} succeeded within {self._patience / SECOND:g} s, "
+            f"although one from {self._written.op.node} did: {_error(failure.completion)}. If only a leader accepts "
+            "writes, let each client try all of site.servers(); if some clients need not be served, set liveness=None"
         )
 
     def _other_kinds(self, first: Update) -> Script:
@@ -337,9 +337,9 @@ def _problem_with(done: Completion, *, is_missing: bool = False) -> str:
     if done.outcome != "ok":
         return _error(done)
     if is_missing and done.output not in (None, ""):
-        return f"{done.output!r:.80} was taken for a value"
+        return f"{done.output!r:.80} was parsed as a value"
     if isinstance(done.output, str) and done.output and not done.output[0].isdigit():
-        return f"{done.output!r:.80} was taken for the value, but numbers were written"
+        return f"{done.output!r:.80} was parsed as the value, but numbers were written"
     return ""
 
 

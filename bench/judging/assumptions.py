@@ -19,6 +19,7 @@ from splitbrain.histories.jepsen_store import Store
 from splitbrain.histories.operation import BY_KEY, Value
 from splitbrain.histories.transactions.columns import READS
 from splitbrain.histories.transactions.open_reads import recorded
+from splitbrain.reports.names import verdict_name
 
 from .checker_choice import CheckerChoice
 from .readings import Alternative
@@ -48,14 +49,18 @@ class Assumption(Struct, frozen=True):
 
     def notes(self, grade: str, sentence: str) -> tuple[str, ...]:
         """The result of the other choice, if it is worth telling."""
-        return (f"with {self.other[1]} it is {grade}: {sentence}",) if self.asks_if or grade == "valid" else ()
+        return (
+            (f"with {self.other[1]} it is {verdict_name(grade)}: {sentence}",)
+            if self.asks_if or grade == "valid"
+            else ()
+        )
 
 
 def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
     """The assumption behind an invalid verdict that the history gives reason to doubt, if there is one."""
     if by.guessed and store.final and by.model is not None and by.model.name == "counter":
         return Assumption(
-            "which reads must have the sum",
+            "which reads must return the total",
             ("all reads", "--model counter"),
             ("reads marked :final?", "--workload pn_counter"),
             replace(store, workload="pn-counter"),
@@ -71,7 +76,7 @@ def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | N
     first: Value = next(iter(values.values())) if len(values) == 1 else (BY_KEY, tuple(of_keys.items()))
     shown = as_json(first) if len(values) == 1 or len(of_keys) <= _LISTED else '{"KEY": VALUE, …}'
     other = show(first), f"--initial {quote(shown)}"
-    subject = "what keys hold before their first write"
+    subject = "the initial value of the keys"
     asks_if = ("valid", "unknown") if is_default(first) else ()
     return Assumption(subject, ("nothing", "--initial null"), other, store, as_json(first), asks_if)
 
@@ -83,7 +88,7 @@ def doubted_deletes(by: CheckerChoice, history: History, store: Store) -> Assump
         return None
     name = f"{kind}:{first}"
     taken, other = ("nothing", f"--model {kind}"), (first, f"--model {quote(name)}")
-    return Assumption("what a deleted key reads as", taken, other, store, first, model=by_name(name))
+    return Assumption("the value of a deleted key", taken, other, store, first, model=by_name(name))
 
 
 def _unwritten(history: History) -> Iterator[tuple[Value, Value]]:

@@ -21,7 +21,7 @@ def extent_of(run: Measurement) -> str:
     cap = run.test.operations
     extent = f"ran for {duration(run.end - run.played.summary.started_at)}"
     if not run.is_chosen and run.requested >= cap:
-        return f"{extent}, until the cap of {counted(cap, 'operation')}"
+        return f"{extent} (reached --operations {cap})"
     return extent
 
 
@@ -33,7 +33,9 @@ def _operations_left(run: Measurement) -> str:
         return ""
     if test.operations == defaults_of(test.system, test.workload, test.world, test.options)["operations"]:
         return ""
-    return f"the default time ended the run after {run.requested:,} of {test.operations:,} operations: pass --time"
+    return (
+        f"the default time limit ended the run after {run.requested:,} of {test.operations:,} operations: pass --time"
+    )
 
 
 def _no_failover(run: Measurement) -> str:
@@ -41,28 +43,28 @@ def _no_failover(run: Measurement) -> str:
     if test.probe is not None and tested.failovers == 0:
         leader = ", ".join(run.leaders.at(run.end))
         advice = (
-            f"to test a failover, let the command keep {leader} away for longer than the cluster takes to replace it"
+            f"to test a failover, make the command keep {leader} down for longer than the cluster takes to replace it"
         )
-        return f"no failover before the heal: {advice}"
+        return f"no failover was tested: {advice}"
     if _lacks_roles(run) and tested.episodes:
-        advice = "give the adapter `role` (a service: `leads`), or set `failover` to 0 if no server leads"
+        advice = "define `role` in the adapter (`leads` in a service), or set `failover` to 0 if there is no leader"
         if isinstance(run.system.database, StoreAdapter):
-            advice = "pass `status` and `leader` to the client, or `failover=0` to store() if no server leads"
-        return f"no fault was aimed at a leader: {advice}"
+            advice = "pass `status` and `leader` to the client, or `failover=0` to store() if there is no leader"
+        return f"no fault targeted a leader: {advice}"
     if not tested.failover_missed or model.failover == 0:
         return ""
     if test.schedule:
-        advice = "let the faults of the plan last longer"
+        advice = "lengthen the faults in the schedule"
     elif run.system.cluster is not None:
         advice = "raise fault_time in the cluster file, and --time"
     elif model.failover is None and not bundled(test.system):
-        advice = "state the system's `failover` time, and try other seeds (--seeds 20)"
+        advice = "set the system's `failover` time, and try other seeds (--seeds 20)"
     elif test.open_ended or not model.foreign:
-        advice = "other seeds draw longer faults (--seeds 20)"
+        advice = "try more seeds for longer faults (--seeds 20)"
     else:
-        advice = "leave out --time, so that the run waits for a failover"
+        advice = "omit --time so that the run waits for a failover"
     longest = max((stop - start for start, stop in (span_of(each, run.end) for each in run.on_leaders)), default=0)
-    return f"no failover before the heal, although faults took the leader away for up to {duration(longest)}: {advice}"
+    return f"no failover was tested, although the leader was unavailable for up to {duration(longest)}: {advice}"
 
 
 def _unanswered(run: Measurement) -> str:

@@ -84,7 +84,7 @@ def _verdict(checked: CheckResult) -> Verdict:
     validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
     reason = renamed(reason, names_in_file(checked.history.labels))
     if checked.grade == "vacuous" and not all(checked.verdicts):
-        reason = f"there was nothing to judge: {reason}"
+        reason = f"there was nothing to check: {reason}"
     if checked.alternatives:
         reason += "".join(
             f"\n  {each.label} → {each.grade}: {each.advice or each.options}" for each in checked.alternatives

@@ -11,6 +11,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.reading import COUNT, Reading
+from splitbrain.reports.names import verdict_name
 
 from .checker_choice import (
     CheckerChoice,
@@ -54,9 +55,9 @@ class CheckResult(Struct, frozen=True, dict=True):
         if grade == "vacuous" and self.record is None:
             sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
         elif self.has_only_writes:
-            grade, sentence = "vacuous", f"{NOTHING_JUDGED}, because only writes were answered: record reads too"
+            grade, sentence = "vacuous", f"{NOTHING_JUDGED}, because only writes completed: record reads too"
         elif grade == "valid" and accepts_anything(self.choice):
-            sentence += f", but {NOTHING_JUDGED}: the model allows any"
+            sentence += f", but {NOTHING_JUDGED}: the model allows any result"
         elif grade == "valid" and (caveats := caveats_of(self.history, self.choice, self.reading)):
             sentence += f", but {'; '.join(caveats)}"
         if self.record is not None and is_cut_short(self.record) and grade != "interrupted":
@@ -129,7 +130,7 @@ class CheckResult(Struct, frozen=True, dict=True):
         """The checkers' assumptions, and the grade of the run if only its history was judged."""
         if self.record is None or not self._by_model or self.record.grade in ("valid", "unknown"):
             return self.choice.notes
-        return (*self.choice.notes, f"the run was {self.record.grade}: {self.record.sentence}")
+        return (*self.choice.notes, f"the run was {verdict_name(self.record.grade)}: {self.record.sentence}")
 
     @cached_property
     def lints(self) -> tuple[str, ...]:

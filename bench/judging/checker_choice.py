@@ -95,7 +95,7 @@ def level_named(name: str) -> str:
     try:
         return transactions.level_named(name)
     except UsageError as error:
-        others = f"; single reads and writes have {', '.join(consistency_levels.MEANINGS)}"
+        others = f"; the levels for single reads and writes are {', '.join(consistency_levels.MEANINGS)}"
         raise UsageError(f"{error}{others if str(error).startswith('unknown') else ''}") from None
 
 
@@ -115,11 +115,13 @@ def checkers_at_level(
         ):
             return checkers_for(history, transactions.isolation(level))
     elif level not in consistency_levels.MEANINGS:
-        raise UsageError(f"the level {level} is for transactions, which need no model: give only one of them")
+        raise UsageError(f"the level {level} is for transactions, which need no model: pass a level or a model")
     by = checkers_for(history, chosen, engine, reading)
     if by.model is None:
         what = (
-            "transactions have others (`splitbrain list levels`)" if chosen is None else "name a model, not a checker"
+            "transactions have their own levels (`splitbrain list levels`)"
+            if chosen is None
+            else "name a model, not a checker"
         )
         raise UsageError(f"the level {level} is for single reads and writes: {what}")
     return by
@@ -187,7 +189,7 @@ def with_counts(
     if not counting or by.model is None:
         return by
     if level not in (None, consistency_levels.LINEARIZABLE):
-        raise UsageError(f"counts are not judged at the level {level}: say <all>=ok in place of <all>=count")
+        raise UsageError(f"counts are not checked at the level {level}: use <all>=ok instead of <all>=count")
     from splitbrain.checkers.models.counts import adapted_to_counts
 
     adapted = adapted_to_counts(by.model, history, counting)
@@ -246,7 +248,7 @@ def checkers_of_run(history: History, run: "Path", engine: str | None = None) ->
             levels = [system(test.system).level(dict(test.options))]
         return checkers_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)
     return _guessed(
-        history, engine, f"the workload {name} of this run is not loaded by itself; --workload {name} judges by it"
+        history, engine, f"this run's workload {name} is not loaded automatically; pass --workload {name} to use it"
     )
 
 

@@ -36,7 +36,7 @@ class Observed(Struct, frozen=True):
 
 
 UNFINISHED: Final = Observed(
-    objection=("interrupted", "no recorded answer is wrong, but the run has stored no results")
+    objection=("interrupted", "no violation in the recorded history, but the run saved no results")
 )
 """A run that was killed, is still running, or found no room for its results."""
 
@@ -66,11 +66,11 @@ def observed_in(record: "RunRecord", *, has_other_checkers: bool) -> Observed:
     """The findings of a stored run. If the run's own checkers are not loaded, their stored grade counts too."""
     objection = record.objection
     if is_cut_short(record):
-        objection = "interrupted", f"no answer was wrong until the run was cut short ({record.sentence})"
+        objection = "interrupted", f"no violation before the run was cut short ({record.sentence})"
     elif record.grade in ("vacuous", "inert") or "overloaded" in record.doubts:
         objection = record.grade, record.sentence
     elif has_other_checkers and record.grade in ("invalid", "unknown"):
-        objection = record.grade, f"its own checkers said so: {record.sentence}"
+        objection = record.grade, f"according to the run's own checkers: {record.sentence}"
     return Observed(record.findings, record.liveness, record.crashes, objection)
 
 
@@ -105,7 +105,7 @@ def _grade_broken(verdicts: Sequence[Verdict], run: Observed) -> "tuple[Grade, s
     if not broken:
         return None
     more = len(broken) - 1
-    others = f" (and {more} more finding{'s' if more > 1 else ''})" if more else ""
+    others = f" (and {more} more violation{'s' if more > 1 else ''})" if more else ""
     return ("crashed" if crashed else "invalid"), broken[0] + others
 
 

@@ -46,7 +46,7 @@ class Guarded:
         try:
             for verdict in stages(self.checker, history, budget):
                 if not isinstance(verdict, Verdict):
-                    what = f"the checker {self.name} gave {verdict!r:.80}, not a splitbrain.Verdict"
+                    what = f"the checker {self.name} returned {verdict!r:.80}, not a splitbrain.Verdict"
                     yield Verdict(self.name, Validity.UNKNOWN, what)
                     return
                 last = verdict

@@ -36,7 +36,7 @@ def judge_joined(paths: Sequence[str], asked: Asked, budget: Budget) -> Iterator
         with time_limit(budget.seconds):
             history = joined(name_of(paths), paths, asked.format, asked.options)
     except OutOfTimeError:
-        why = "the time was used up while the files were read: give the check more --time"
+        why = "timed out while reading the files: increase --time"
         yield undecided(History(), asked, budget, name_of(paths), why)
     else:
         yield from judge(history, asked, budget, name_of(paths))

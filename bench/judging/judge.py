@@ -51,8 +51,8 @@ if TYPE_CHECKING:
     from .readings import Comparison
 
 _OUT_OF_TIME: Final = (
-    "the time was used up before all readings of the file were judged: give the check more --time, or choose one "
-    "reading with the options of `Read as`"
+    "timed out before every interpretation of the file was checked: increase --time, or choose one "
+    "with the options shown under `Read as`"
 )
 
 
@@ -71,7 +71,7 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
         with time_limit(budget.seconds):
             history = _loaded(file, asked)
     except OutOfTimeError:
-        why = "the time was used up while the file was read: give the check more --time"
+        why = "timed out while reading the file: increase --time"
         yield undecided(History(), asked, budget, name or given, why)
         return
     budget = clock.left() if len(history) >= BETWEEN_LOOKS else budget  # else the time went into loading modules
@@ -225,9 +225,9 @@ class _Check(Struct, frozen=True):
         if record is not None and record.grade in ("invalid", "crashed"):
             return result
         if record is None or record.grade in ("unknown", "interrupted"):
-            why = "its own checkers have not decided, and are not loaded: name its --workload, or a --model"
+            why = "the run's own checkers reached no verdict and are not loaded: pass --workload or --model"
             return replace(result, stage=_unknown(why))
-        own = Verdict("of the run", Validity.VALID, f"its own checkers said so: {record.sentence}")
+        own = Verdict("of the run", Validity.VALID, f"according to the run's own checkers: {record.sentence}")
         return replace(result, stage=Verdicts((own,)))
 
     def _record(self) -> "RunRecord | None":
@@ -317,7 +317,7 @@ def _without_left_out(history: History) -> History:
     """The history without the operations that the user leaves out, and with a warning that counts them."""
     kept = history.filter(lambda operation: operation.f != LEFT_OUT)
     if len(kept) < len(history):
-        warning = f"--f left out {len(history) - len(kept):,} of {len(history):,} operations"
+        warning = f"--f excluded {len(history) - len(kept):,} of {len(history):,} operations"
         return kept.with_warnings((*kept.warnings, warning))
     return kept
 
@@ -331,8 +331,8 @@ def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
             raise
         # Nobody said that this is what the history is.
         advice = "" if "--f " in error.reason else f": {ADVICE}"
-        what = choice.model.name if choice.model else "known history"
-        yield _unknown(f"it is no {what}, {error.reason}{advice}")
+        what = f"the model {choice.model.name}" if choice.model else "any known model"
+        yield _unknown(f"the history does not fit {what}: {error.reason}{advice}")
     except (AttributeError, TypeError, ValueError) as error:
         from splitbrain.checkers.models.contract import misstep
 

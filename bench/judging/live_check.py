@@ -41,14 +41,16 @@ class Watch:
         self._streams = [checker.stream() for checker in checkers if isinstance(checker, StreamedChecker)]
         if not self._streams and not monitors:
             names = ", ".join(checker.name for checker in checkers)
-            raise UsageError(f"a run cannot stop at a violation that only shows when it is over: {names}")
+            raise UsageError(
+                f"cannot stop at the first violation, because these checkers need the whole history: {names}"
+            )
 
     @property
     def warnings(self) -> tuple[str, ...]:
         """What checkers could not follow to the end of the run: that is judged only afterwards."""
         keys = ", ".join(show(key, 40) for stream in self._streams for key in stream.given_up)
         too_many = (
-            f"the check during the run gave up on {keys} because there were too many possible states; the check after "
+            f"the live check gave up on {keys} because there were too many possible states; the check after "
             "the run is complete; to stop early, use more --keys or fewer --clients"
         )
         return (*self._failed, *((too_many,) if keys else ()))
@@ -62,7 +64,7 @@ class Watch:
                 # A model may be anybody's, and an answer may be none: the check after the run looks at all of it.
                 self._streams.remove(stream)
                 reason = f"{type(error).__name__}: {error}"
-                self._failed += (f"the check during the run ended early: {reason}; check the model and the answers",)
+                self._failed += (f"the live check ended early: {reason}; check the model and the responses",)
                 continue
             if violation is not None:
                 self.stop(event.time)

@@ -28,7 +28,7 @@ NO_SPLIT_BRAIN: Final = (
     "no operation succeeded during a fault ({families}), so the partitions could not show a split brain; "
     "try other seeds (--seeds 20)"
 )
-NO_STALL: Final = "no thread stood: the servers have only one thread each, or none came to a stall point of the plan"
+NO_STALL: Final = "no thread was suspended: the servers are single-threaded, or no thread reached a planned location"
 SOME_WORK: Final = 5
 """So many operations must succeed before the heal of an application, if most others do not."""
 
@@ -67,7 +67,7 @@ def objection_to_faults(
     `healed_at` is when all faults were over (nanoseconds). This holds for chosen operations too.
     """
     if inert(plan, effects):
-        planned = "1 fault was planned, and it" if len(plan) == 1 else f"{len(plan)} faults were planned, and not one"
+        planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
         reason = next((f": {effect.downgraded}" for effect in effects if effect.downgraded), "")
         reason = reason or next(map(_site_is_gone, filter(_waits_for_point, plan)), "")
         return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
@@ -75,8 +75,8 @@ def objection_to_faults(
     if under_faults is None or not under_faults.hardly:
         return None
     return "vacuous", (
-        f"hardly anything succeeded under faults: {sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,} "
-        f"operations, in {under_faults.parts} of {PARTS} equal slices of that time"
+        f"too few operations succeeded under faults ({sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,}, "
+        f"in {under_faults.parts} of {PARTS} time slices)"
     )
 
 
@@ -87,7 +87,7 @@ def _waits_for_point(fault: Fault) -> bool:
 def _site_is_gone(fault: Fault) -> str:
     assert isinstance(fault.at, Trigger)
     return (
-        f": no server came to the point {fault.at.type!r}; if a fix has removed this step, "
+        f": no server reached the point {fault.at.type!r}; if a fix has removed this step, "
         "remove this test and search again with --until-failure"
     )
 
@@ -112,9 +112,7 @@ def few_successes(run: Measurement) -> str:
     succeeded = sum(each.outcome == "ok" for each in before)
     if len(before) < ENOUGH or 10 * succeeded >= len(before):
         return ""
-    advice = (
-        "try other seeds, fewer --faults, or a longer --timeout" if run.effective else "see the logs of the servers"
-    )
+    advice = "try other seeds, fewer --faults, or a longer --timeout" if run.effective else "see the server logs"
     return f"only {succeeded:,} of {len(before):,} operations succeeded before the final requests: {advice}"
 
 
@@ -131,9 +129,9 @@ def stopped_serving(run: Measurement) -> str:
     if not last or any(each.outcome == "ok" for each in last):
         return ""
     unanswered = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(run.operations)))
-    advice = "see the logs of the servers"
+    advice = "see the server logs"
     if run.effective:
-        advice += "; if they need more time to recover, state `liveness`, or raise --timeout"
+        advice += "; if they need more time to recover, set `liveness`, or raise --timeout"
     return f"the system stopped serving, and none of the last {counted(unanswered, 'operation')} succeeded: {advice}"
 
 

@@ -125,7 +125,9 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
                 if each.contradicts(first.grade):
                     return fork.shown("It depends on", {branch: each} if origin else {})
             if count > MOST or (end is not None and monotonic() > end):
-                return fork.shown("There are too many readings to judge them all. Say", {})
+                return fork.shown("There are too many interpretations to check. Specify", {})
             waiting += [(each, fork, branch or label) for label, each in others.items()]
     subjects = ", or ".join(each.subject for each in first.questions)
-    return Comparison(f"the file does not say {subjects}; all readings give this verdict" if first.grade else "")
+    return Comparison(
+        f"the file does not specify {subjects}; every interpretation gives this verdict" if first.grade else ""
+    )

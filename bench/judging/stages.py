@@ -21,7 +21,7 @@ from .grades import grade_verdicts
 if TYPE_CHECKING:
     from splitbrain.checkers.consistency.grading import Graded
 
-EVIDENCE: Final = "looking for evidence"
+EVIDENCE: Final = "looking for a counterexample"
 BEYOND: Final = "looking for weaker guarantees"
 
 

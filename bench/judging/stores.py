@@ -64,7 +64,7 @@ def _of_set(history: History) -> CheckerChoice:
     """Maelstrom takes the answer of a read as a set. An unanswered add must stay once a read has found it."""
     once = reworded(history, _without_repeats)
     repeating = [each.index for each, own in zip(history, once, strict=True) if own is not each]
-    notes = [f"reads that have an element twice: {len(repeating):,}, the first is operation {n}" for n in repeating[:1]]
+    notes = [f"reads with a duplicate element: {len(repeating):,}, the first is operation {n}" for n in repeating[:1]]
     is_open = ("add", "info") in history.counts
     return CheckerChoice(once, (converged_set, set_full()) if is_open else (converged_set,), notes=tuple(notes))
 
@@ -79,8 +79,10 @@ def _isolation(model: str) -> Checker:
     try:
         return transactions.isolation(_LEVELS.get(model, model))
     except UsageError:
-        advice = "choose a level with --level (`splitbrain list levels` has them all)"
-        raise NoModelError(f"the test asks for the consistency model {model}, which is not judged: {advice}") from None
+        advice = "choose a level with --level (`splitbrain list levels` lists them)"
+        raise NoModelError(
+            f"the test requires the consistency model {model}, which is not supported: {advice}"
+        ) from None
 
 
 def _as_ping(operation: Operation) -> Operation:
@@ -127,7 +129,7 @@ class _Availability(Struct, frozen=True):
 
     def check(self, history: History, budget: Budget) -> Verdict:
         ok = sum(count for (_, outcome), count in history.counts.items() if outcome == "ok")
-        reason = f"{ok:,} of {len(history):,} operations were ok"
+        reason = f"{ok:,} of {len(history):,} operations succeeded"
         if ok / len(history) >= self.share:
             return Verdict(self.name, Validity.VALID, reason, judged=ok)
-        return Verdict(self.name, Validity.INVALID, f"{reason}, but the test asks for {self.share:.2%}", judged=ok)
+        return Verdict(self.name, Validity.INVALID, f"{reason}, but the test requires {self.share:.2%}", judged=ok)

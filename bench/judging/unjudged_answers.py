@@ -11,7 +11,7 @@ from splitbrain.histories.reading import ALL, COUNT, ECHO, Reading, word
 
 from .checker_choice import CheckerChoice
 
-NOTHING_JUDGED: Final = "no answer could have been wrong"
+NOTHING_JUDGED: Final = "no response could have shown a violation"
 
 _IGNORED: Final = {
     **dict.fromkeys(("register", "cas-register", "rmw-register", "kv"), ("write", "put", "delete")),
@@ -43,11 +43,11 @@ def caveats_of(history: History, choice: CheckerChoice, reading: Reading | None)
         return []
     found = []
     if refusals := sorted({*_refusals(reading)}):
-        found.append(f"it was not checked whether these refusals were right: {', '.join(refusals)}")
+        found.append(f"these rejections were not checked: {', '.join(refusals)}")
     if changes := [f for f in reading.names if _may_answer_old_values(f, history, choice, reading)]:
         option = ",".join(f"{word(f)}=exchange" for f in changes)
         found.append(
-            f"the answers of {' and '.join(changes)} were not checked: if they are previous values, say --f {option}"
+            f"the results of {' and '.join(changes)} were not checked: if they are previous values, pass --f {option}"
         )
     return found
 

@@ -25,7 +25,7 @@ class UnservedMajority:
     @property
     def sentence(self) -> str:
         return (
-            f"{' and '.join(self.servers)} could reach each other, but served nobody for {duration(self.length)} of a "
+            f"{' and '.join(self.servers)} could reach each other, but served no client for {duration(self.length)} of a "
             f"partition ({counted(self.operations, 'operation')} tried): see their logs, and check that clients try "
             "another server; if an election may take that long, set `failover`"
         )

@@ -70,11 +70,16 @@ def transactions(test: Test, random: random.Random) -> Calls:
 
 EVENTUAL = Workload(
     "eventual",
-    "registers, written and deleted, that must be equal everywhere in the end",
+    "register writes and deletes; all replicas must converge",
     partial(calls, deletes=True),
     (converged_register, causal_per_key),
 )
-CAUSAL = Workload("causal", "registers, read and written at any server", calls, (causal, converged_register))
+CAUSAL = Workload(
+    "causal",
+    "register reads and writes at any server; must be causally consistent",
+    calls,
+    (causal, converged_register),
+)
 READ_COMMITTED = Workload(
     "read_committed", "transactions that must not read uncommitted writes", transactions, (read_committed,)
 )

@@ -73,11 +73,13 @@ def consumers(test: Test, random: random.Random) -> Calls:
     return Calls(faults=read, probes=(), final=CaughtUp(read), settle=settle(test.options))
 
 
-ECHO = replace(ping.WORKLOAD, name="echo", summary="Maelstrom's echo: texts that must come back", calls=echoes)
+ECHO = replace(
+    ping.WORKLOAD, name="echo", summary="Maelstrom's echo: each response must equal its request", calls=echoes
+)
 LIN_KV = replace(REGISTER, name="lin_kv", summary="Maelstrom's lin-kv: registers", calls=registers)
-G_SET = replace(gossip.BROADCAST, name="g_set", summary="Maelstrom's g-set: a set that grows at every server")
-G_COUNTER = Workload("g_counter", "Maelstrom's g-counter: a counter that grows", increments, (converged_counter,))
-PN_COUNTER = Workload("pn_counter", "Maelstrom's pn-counter: a counter up and down", changes, (converged_counter,))
+G_SET = replace(gossip.BROADCAST, name="g_set", summary="Maelstrom's g-set: a grow-only set")
+G_COUNTER = Workload("g_counter", "Maelstrom's g-counter: a grow-only counter", increments, (converged_counter,))
+PN_COUNTER = Workload("pn_counter", "Maelstrom's pn-counter: increments and decrements", changes, (converged_counter,))
 KAFKA = Workload("maelstrom_kafka", "Maelstrom's kafka: logs with offsets", consumers, (log_in_parts,), expires=True)
 LISTS = replace(APPEND, name="txn_list_append", summary="Maelstrom's txn-list-append: transactions on lists")
 REGISTERS = replace(RW, name="txn_rw_register", summary="Maelstrom's txn-rw-register: transactions on registers")

@@ -45,7 +45,7 @@ class Sequential:
             if wrong:
                 reason = f"the result of operation {operation.index} ({operation.f}) is wrong: {wrong}"
                 return Verdict(self.name, Validity.INVALID, reason, details=about("wrong result", operation))
-        return Verdict(self.name, Validity.VALID, f"all {len(answered)} results are those of a sequential run")
+        return Verdict(self.name, Validity.VALID, f"all {len(answered)} results match a sequential run")
 
 
 def difference(operation: Operation) -> str:
@@ -53,7 +53,7 @@ def difference(operation: Operation) -> str:
     expected, found = expected_of(operation), found_of(operation)
     for word in sorted(expected.keys() | found.keys()):
         if expected.get(word) != found.get(word):
-            return f"{word!r} has {found.get(word, 'nothing')}, where {expected.get(word, 'nothing')} is right"
+            return f"{word!r} has {found.get(word, 'nothing')}, expected {expected.get(word, 'nothing')}"
     return ""
 
 

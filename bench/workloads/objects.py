@@ -63,7 +63,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="objects",
-    summary="get, put and delete of objects, also if a tag matches or the key is missing",
+    summary="object get, put and delete, including conditional writes (if-match, if-absent)",
     calls=calls,
     checkers=(linearizable(object_store()),),
 )

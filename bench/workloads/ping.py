@@ -30,9 +30,9 @@ class Echo:
         answered = [operation for operation in history.operations if operation.outcome == "ok"]
         for operation in answered:
             if not same(operation.output, operation.input):
-                reason = f"operation {operation.index} sent {operation.input} and was answered {operation.output}"
+                reason = f"operation {operation.index} sent {operation.input} but received {operation.output}"
                 return Verdict(self.name, Validity.INVALID, reason, details=about("wrong answer", operation))
-        return Verdict(self.name, Validity.VALID, f"all {len(answered)} answers equal their requests")
+        return Verdict(self.name, Validity.VALID, f"all {len(answered)} responses match their requests")
 
 
 def calls(test: Test, random: random.Random) -> Calls:
@@ -45,4 +45,6 @@ def calls(test: Test, random: random.Random) -> Calls:
     return Calls(faults=Repeat(ping), probes=(ping,))
 
 
-WORKLOAD = Workload(name="ping", summary="numbers that must come back", calls=calls, checkers=(Echo(),))
+WORKLOAD = Workload(
+    name="ping", summary="each response must echo the number in its request", calls=calls, checkers=(Echo(),)
+)

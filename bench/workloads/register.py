@@ -95,7 +95,7 @@ WORKLOAD = Workload(
 
 READERS = Workload(
     name="readers",
-    summary="as register (read, write, compare-and-set), but half of the clients only read",
+    summary="like register (read, write, compare-and-set), but half of the clients only read",
     calls=readers,
     checkers=(linearizable(cas_register()),),
 )

@@ -30,7 +30,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="set",
-    summary="elements are added to a set, and read at every server in the end",
+    summary="set additions, and a final read at every server",
     calls=calls,
     checkers=(set_full(linearizable=True),),
 )

@@ -58,13 +58,13 @@ def mistake(operation: Operation) -> tuple[str, str]:
     for (source, target), count in received.items():
         if sent.get((source, target)) != count:
             there = sent.get((source, target), 0)
-            known = f"{count} messages from {source} to {target} received or on their way"
+            known = f"{count} messages from {source} to {target} received or in flight"
             lost = isinstance(there, int) and count < there
-            return "message lost" if lost else "message never sent", f"has {known}, and {there} sent"
+            return "message lost" if lost else "message never sent", f"has {known}, but {there} sent"
     expected = FIRST_TOKENS * len(parts)
     if tokens == expected:
         return "", ""
-    return "tokens lost" if tokens < expected else "too many tokens", f"has {tokens} tokens, and there are {expected}"
+    return "tokens lost" if tokens < expected else "too many tokens", f"has {tokens} tokens, expected {expected}"
 
 
 def _rows(value: Value) -> list[tuple[Value, ...]]:

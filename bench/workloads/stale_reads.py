@@ -104,7 +104,7 @@ class _FinalReads:
 
 WORKLOAD = Workload(
     name=catalogue.STALE_READS,
-    summary="reads may be stale, but each server must have each acknowledged write in the end",
+    summary="reads may be stale, but every acknowledged write must eventually reach every server",
     calls=calls,
     checkers=(durable_writes,),
 )

@@ -1,4 +1,4 @@
-"""Values with versions: get, and put on the version that was seen last, every written value unique."""
+"""Values with versions: get, and put conditional on the last version seen, every written value unique."""
 
 import random
 from collections.abc import Iterator
@@ -56,7 +56,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="versioned",
-    summary="get, and put on the version that was seen last",
+    summary="get, and put conditional on the last version seen",
     calls=calls,
     checkers=(linearizable(versioned()),),
 )

@@ -5,6 +5,7 @@ from typing import Final
 
 from splitbrain.nemesis.fault import Effect
 
+from ..names import fault_name
 from .schema import Field
 from .table import milliseconds
 
@@ -14,6 +15,6 @@ MOST_LISTED: Final = 4
 def faults_field(effects: Iterable[Effect], origin: int, label: str = "Required faults") -> Field:
     """For example `Required faults: partition at 72.0 ms, kill at 130.5 ms`. Of many faults, it lists the last ones."""
     in_order = sorted(effects, key=lambda effect: effect.started or 0)
-    names = [f"{effect.family} at {milliseconds((effect.started or 0) - origin)} ms" for effect in in_order]
+    names = [f"{fault_name(effect.family)} at {milliseconds((effect.started or 0) - origin)} ms" for effect in in_order]
     earlier = [f"{len(names) - MOST_LISTED} earlier"] if len(names) > MOST_LISTED else []
     return Field(label, ", ".join([*earlier, *names[-MOST_LISTED:]]) or "none")

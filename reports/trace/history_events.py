@@ -6,6 +6,7 @@ from typing import Final
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
 
+from ..names import fault_name
 from ..record import Crash, Finding
 from ..words import answer, clipped, encodable, error_of, is_timed_out, keyed_request
 from .schema import Event
@@ -42,8 +43,7 @@ def completion_event(operation: Operation, client: str, server: str = "") -> Eve
 
 
 def response_text(operation: Operation) -> str:
-    response = clipped(answer(operation, _WHOLE), 200) if _has_response(operation) else "no response"
-    return "ok" if response == "done" else response
+    return clipped(answer(operation, _WHOLE), 200)
 
 
 def nemesis_event(event: NemesisEvent) -> Event:
@@ -68,7 +68,7 @@ def fault_text(family: str, detail: str) -> str:
     if family == "partition" and " | " in detail and not re.search("[,;→]", detail):
         sides = detail.partition(" (")[0].split(" | ")
         detail = " / ".join(f"{{{', '.join(side.split())}}}" for side in sides)
-    return f"{family} {detail}".strip()
+    return f"{fault_name(family)} {detail}".strip()
 
 
 def finding_event(finding: Finding) -> Event:

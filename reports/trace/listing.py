@@ -54,7 +54,7 @@ def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
     more = f"; --all adds {len(matching) - len(events):,}" if len(matching) > len(events) else ""
     yield Line(f"{len(events):,} of {counted(trace.total, 'event')}{more}:", "strong")
     if wanted.all and len(trace.events) < trace.total:
-        yield Line(f"The trace has every event only in {_window_times(trace)}.", "dim")
+        yield Line(f"The trace is complete only in {_window_times(trace)}.", "dim")
     printer = _Printer(trace, width, is_complete=wanted.all or len(events) <= FEW_EVENTS)
     yield from printer.events(events)
     for event in events:

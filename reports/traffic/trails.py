@@ -77,7 +77,7 @@ class Follower:
         cut_at = [each.sent for each in self._transfers if len(each.data) < each.size]
         cut_at += [each.time for each in self._writes if len(each.data) < each.size]
         if any(since <= time <= self.until for time in cut_at):
-            lines.append("Of some large transfers or writes, only the first bytes were searched.")
+            lines.append("Only the first bytes of some large transfers or writes were searched.")
         value, begun = show(written(write), 40), self._at(since)
         heading = f"Bytes of {value}, from {client}'s {keyed_request(write)} at {begun}"
         return Trail(heading, tuple(lines)), sightings

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from splitbrain.nemesis.family import FAMILIES, Family
+from splitbrain.reports.names import group_name
 from splitbrain.reports.origin import CRASH, LIVENESS, Origin
 
 from ..running.row import Row
@@ -59,11 +60,11 @@ class Cause:
 
     @property
     def full_name(self) -> str:
-        return f"{self.system_name}: {self.name}"
+        return f"{self.system_name}: {group_name(self.name)}"
 
     @property
     def other_names(self) -> list[str]:
-        return list(dict.fromkeys(part.group.name for part in self.parts))[1:]
+        return list(dict.fromkeys(group_name(part.group.name) for part in self.parts))[1:]
 
     @property
     def explanation(self) -> Explanation:

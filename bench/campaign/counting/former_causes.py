@@ -11,6 +11,34 @@ _UNASKED: Final = ("which no client requested", "which nobody has asked for")
 
 _COMMANDS: Final = [(" … request …(?= but| which)", " ,"), (" … request …", ""), ("a no-op,?", "…")]
 
+VERDICTS_IN_0_7: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
+    "liveness": [
+        ("from any client", "of any client"),
+        ("succeeded within", "was ok within"),
+        ("(was|were) unavailable$", r"\1 away"),
+        (r"a pending (\S+) got no response .*", r"a \1 from before the heal got no answer within … s of the heal"),
+    ],
+    "vacuous": [
+        (
+            "too few operations succeeded under faults",
+            "hardly anything succeeded under faults: … of … operations, in … of … equal slices of that time",
+        ),
+        ("the server logs", "the logs of the servers"),
+        ("set `liveness`", "state `liveness`"),
+        ("served no client", "served nobody"),
+    ],
+    "inert": [
+        ("planned, but it", "planned, and it"),
+        ("planned, but none", "planned, and not one"),
+        ("no server reached", "no server came to"),
+        (
+            "no thread was suspended: .*",
+            "no thread stood: the servers have only one thread each, or none came to a stall point of the plan",
+        ),
+    ],
+}
+"""For liveness failures and inconclusive runs, patterns of today's causes, each with its text in version 0.7."""
+
 SINCE_0_6: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     "chosen-by-majority": _COMMANDS,
     "one-command": _COMMANDS,
@@ -109,7 +137,7 @@ REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
 
 def former_causes(cause: str) -> Iterator[str]:
     """The cause as earlier versions worded it, the latest first; the cause itself where its wording is unchanged."""
-    for table in (SINCE_0_6, REWORDED):
+    for table in (VERDICTS_IN_0_7, SINCE_0_6, REWORDED):
         for pattern, former in table.get(cause.partition(":")[0], ()):
             cause = re.sub(pattern, former, cause)
         yield cause

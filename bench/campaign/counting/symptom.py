@@ -5,9 +5,10 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
 from splitbrain.reports import legacy
+from splitbrain.reports.names import group_name
 from splitbrain.reports.origin import Origin
 
-from ..running.row import Row
+from ..running.row import INCONCLUSIVE, Row
 from .former_causes import former_causes
 
 
@@ -44,7 +45,8 @@ class Symptom:
     def wordings(self) -> list[str]:
         """The cause as this version and as earlier versions have stored it."""
         causes = filter(None, (self.cause, self.formerly))
-        return [each for cause in causes for each in (cause, *former_causes(cause), legacy.title(cause))]
+        versions = dict.fromkeys(each for cause in causes for each in (cause, *former_causes(cause)))
+        return [*versions, *map(legacy.title, versions)]
 
 
 def is_known(symptom: Symptom, name: str, systems: Iterable[str], patterns: Sequence[str]) -> bool:
@@ -53,6 +55,8 @@ def is_known(symptom: Symptom, name: str, systems: Iterable[str], patterns: Sequ
         return False
     former_names = [legacy.name_of(symptom.cause, [symptom.origin.finder])]
     former_names += [legacy.name_of_run(symptom.formerly)] if symptom.formerly else []
-    causes = (name, *former_names, *symptom.wordings)
+    if symptom.origin.finder in INCONCLUSIVE:
+        former_names += [legacy.name_of(each, ()) for each in former_causes(symptom.cause)]
+    causes = (name, group_name(name), *former_names, *symptom.wordings)
     names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
     return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)

@@ -13,6 +13,7 @@ from splitbrain.reports.assertions import Share, Shares
 from splitbrain.reports.branches import Branches
 from splitbrain.reports.cause import alike
 from splitbrain.reports.effort import Efforts
+from splitbrain.reports.names import verdict_name
 from splitbrain.reports.sites import RunSites, SiteCoverage
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted, variant
@@ -21,7 +22,7 @@ from ...exits import INVALID
 from ..running.row import INCONCLUSIVE, Arcs, Row
 from .symptom import Symptom, is_known
 
-GRADES: Final = ("valid", "invalid", "unknown", "inert", "vacuous", "crashed")
+GRADES: Final = ("valid", "invalid", "crashed", "inconclusive")
 """The columns that every table has. Others come with the first test that needs them."""
 
 
@@ -115,7 +116,7 @@ class Tally:
         self.codes: Counter[int] = Counter()
         self.count = 0
         self.repeats: Counter[str] = Counter()
-        """The number of repeats that have `passed`, `failed`, and `had no verdict`."""
+        """The number of repeats that have `passed`, `failed`, and `inconclusive`."""
         self.ended = 0.0
         self.by_system: dict[str, Tested] = {}
         """The sum of what the runs of each system have tested."""
@@ -164,7 +165,7 @@ class Tally:
         """Count a repeat of an example. Only a failure has a group, because no verdict on a repeat is required."""
         self.ended = max(self.ended, row.at)
         has_failed = row.exit_code == INVALID
-        self.repeats["failed" if has_failed else "passed" if row.passed else "had no verdict"] += 1
+        self.repeats["failed" if has_failed else "passed" if row.passed else "inconclusive"] += 1
         return self._add_symptom(row, is_test=False) if has_failed else None
 
     def runs_of(self, tests: Iterable[int]) -> int:
@@ -210,14 +211,14 @@ class Tally:
 
     @property
     def outcome(self) -> str:
-        """The runs in a few words, such as `680 passed, 2 failed, 4 known, 1 repeat failed`."""
+        """The runs in a few words, such as `680 passed, 2 failed, 4 known, 1 rerun failed`."""
         counts = Counter({"passed": self.grades["valid"], "failed": 0})
         for group in self.groups.values():
             other = "inconclusive" if group.is_inconclusive else group.examples[0].grade
             counts["known" if group.known else "failed" if group.failed else other] += group.count
-        tests = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no test finished"
+        tests = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no run finished"
         return ", ".join(
-            (tests, *(f"{counted(count, 'repeat')} {word}" for word, count in sorted(self.repeats.items())))
+            (tests, *(f"{counted(count, 'rerun')} {word}" for word, count in sorted(self.repeats.items())))
         )
 
     @property
@@ -250,8 +251,8 @@ class Tally:
 
     @property
     def columns(self) -> tuple[str, ...]:
-        """The grades that the table shows."""
-        return *GRADES, *sorted(self.grades.keys() - set(GRADES))
+        """The verdict names that the table shows."""
+        return *GRADES, *sorted(set(map(verdict_name, self.grades)) - set(GRADES))
 
     def sorted(self) -> Iterator[Group]:
         """The groups, in the order in which people want to see them."""

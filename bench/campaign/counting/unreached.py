@@ -79,7 +79,7 @@ class _Source:
     def _never(self, line: int, target: int) -> str:
         fork = self._forks.get(line)
         if fork is None:
-            return f"never went on to line {target}" if target > 0 else "never returned"
+            return f"never jumped to line {target}" if target > 0 else "never returned"
         inside = fork.body[0].lineno <= target <= (fork.body[-1].end_lineno or 0)
         if isinstance(fork, ast.For | ast.AsyncFor):
             return "never entered" if inside else "never finished"

@@ -8,6 +8,8 @@ from math import comb, floor
 from pathlib import Path
 from typing import Final
 
+from splitbrain.reports.names import verdict_name
+
 SIGNIFICANT: Final = 0.05
 
 
@@ -33,7 +35,7 @@ class Tally:
         elif grade == "valid":
             self.passed += 1
         else:
-            self.others[f"failed another check ({', '.join(found_by)})" if found_by else grade] += 1
+            self.others[f"failed another check ({', '.join(found_by)})" if found_by else verdict_name(grade)] += 1
 
     def __str__(self) -> str:
         others = ", ".join(f"{count} {outcome}" for outcome, count in self.others.items())

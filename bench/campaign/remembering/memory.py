@@ -13,6 +13,7 @@ import msgspec
 
 from splitbrain.errors import RunDirectoryError
 from splitbrain.reports.event_files import as_json
+from splitbrain.reports.names import group_name, status_name
 from splitbrain.reports.origin import Origin
 from splitbrain.reports.summary import Tone
 
@@ -121,7 +122,7 @@ class Remembered(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def full_name(self) -> str:
-        return f"{self.system_name}: {self.name}"
+        return f"{self.system_name}: {group_name(self.name)}"
 
     @property
     def status(self) -> Status:
@@ -178,16 +179,16 @@ def read_memory(directory: Path) -> Memory | None:
     try:
         stored = path.read_bytes()
         if msgspec.json.decode(stored, type=_Format).format > FORMAT:
-            raise NewerFormatError(f"{path}: written by a newer version of Splitbrain: use that one, or another --name")
+            raise NewerFormatError(f"{path}: written by a newer version of Splitbrain: upgrade, or use another --name")
         memory = msgspec.json.decode(stored, type=Memory)
     except FileNotFoundError:
         return None
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except (msgspec.DecodeError, UnicodeError) as error:
-        raise RunDirectoryError(f"{path}: not the causes of a campaign: {error}") from None
+        raise RunDirectoryError(f"{path}: not a valid campaign history: {error}") from None
     if not memory.nights or not all(cause.examples and cause.samples and cause.marks for cause in memory.causes):
-        raise RunDirectoryError(f"{path}: not the causes of a campaign: a list in it is empty")
+        raise RunDirectoryError(f"{path}: not a valid campaign history: it contains an empty list")
     return memory
 
 
@@ -197,11 +198,11 @@ def as_text(memory: Memory) -> str:
 
 
 def headline(counts: Counter[Status]) -> str:
-    """The causes in a few words, such as `1 new cause, 1 known`; "" if there are none but runs without a verdict."""
+    """For example `1 new failure group, 1 known`. Inconclusive runs are not counted."""
     parts: list[str] = []
     for status in (each for each in STATUSES if counts[each] and each != "no verdict"):
-        noun = "" if parts else "cause" if counts[status] == 1 else "causes"
-        state = "open but not seen" if status == "not seen" else status
+        noun = "" if parts else "failure group" if counts[status] == 1 else "failure groups"
+        state = "open but not seen" if status == "not seen" else status_name(status)
         words = (state, noun) if status in ("new", "known") else (noun, state)
         parts.append(" ".join(filter(None, (f"{counts[status]:,}", *words))))
     return ", ".join(parts)

@@ -29,13 +29,13 @@ def recall(directories: Sequence[Path], note: Callable[[str], None]) -> Memory:
         except NewerFormatError:
             raise
         except SplitbrainError as error:
-            note(f"{error}; the results of that campaign are counted again")
+            note(f"{error}; rebuilding it from that campaign's results")
         later.insert(0, directory)
     for directory in later:
         try:
             memory = triage_of(Night(directory, read_about(directory), memory).read()).memory
         except SplitbrainError as error:
-            note(f"the causes of the campaign {directory.name} are not remembered: {error}")
+            note(f"cannot load the failure groups of campaign {directory.name}: {error}")
     return memory
 
 

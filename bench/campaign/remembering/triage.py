@@ -101,8 +101,8 @@ def triage_of(night: Night, *, interrupted: bool = False) -> Triage:
 
 
 def shortfall_of(done: int, planned: int | None, *, interrupted: bool) -> str:
-    """Such as `interrupted after 5 of 10 tests`; "" if all tests have run to their end."""
+    """Such as `interrupted after 5 of 10 runs`; "" if all tests have run to their end."""
     if not interrupted and (planned is None or done >= planned):
         return ""
-    tests = counted(done, "test") if planned is None else f"{done:,} of {counted(planned, 'test')}"
+    tests = counted(done, "run") if planned is None else f"{done:,} of {counted(planned, 'run')}"
     return f"{'interrupted' if interrupted else 'ended'} after {tests}"

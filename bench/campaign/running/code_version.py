@@ -27,8 +27,8 @@ def names_of(tests: Iterable[Job]) -> dict[str, str]:
 
 
 def changes(before: Mapping[str, Provenance], now: Mapping[str, Provenance]) -> Iterator[str]:
-    """The systems that would be tested with other code, and what is different, in words."""
+    """The systems that would be tested with different code, and what is different, in words."""
     for system, provenance in before.items():
         changed = differences(provenance, now[system])
         if changed and changed != differences(now[system], now[system]):  # Uncommitted changes alone are no reason.
-            yield f"{system} was tested with other code: {'; '.join(changed)}"
+            yield f"{system} was tested with different code: {'; '.join(changed)}"

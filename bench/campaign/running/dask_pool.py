@@ -302,7 +302,7 @@ class Cluster:
             is_last_try = lost_workers >= MOST_LOST_WORKERS
             if job.number in self._early_rows and (job.alone or is_last_try):
                 known = self._early_rows.pop(job.number)
-                self._rows.append(replace(known, directory="", warnings=(f"the verdict holds, but {reason}",)))
+                self._rows.append(replace(known, directory="", warnings=(f"the verdict stands, but {reason}",)))
             elif is_last_try:
                 self._rows.append(replace(without_result(job, DIED, reason), worker=task.worker.address))
             else:
@@ -332,7 +332,7 @@ class Cluster:
 
 def _connect(address: str) -> Any:
     if not ADDRESS.fullmatch(address):
-        raise UsageError(f"--cluster is an address such as tcp://scheduler:8786, not {address!r}")
+        raise UsageError(f"--cluster must be an address such as tcp://scheduler:8786, not {address!r}")
     try:
         dask: Any = import_module("distributed")
     except ImportError:
@@ -342,7 +342,7 @@ def _connect(address: str) -> Any:
     try:
         return dask.Client(address, timeout=PATIENCE, set_as_default=False)
     except (OSError, ValueError) as error:
-        raise UsageError(f"{address}: no Dask scheduler answers there: {error}") from None
+        raise UsageError(f"{address}: no Dask scheduler responds: {error}") from None
 
 
 def _not_installed(error: BaseException) -> str:

@@ -34,4 +34,4 @@ def is_certain(row: Row) -> bool:
 def early_sentence(row: Row) -> str:
     if is_certain(row):
         return f"{row.grade.upper():8} seed {row.seed}  {row.sentence}"
-    return f"seed {row.seed}: {row.sentence}; a repeat will show whether a choice of the search is the cause"
+    return f"seed {row.seed}: {row.sentence}; rerunning to rule out skipped time or larger sizes as the cause"

@@ -179,7 +179,7 @@ class Pool:
         job, chances = worker.job, worker.chances - 1
         code, said = self._end(worker, GRACE)
         if worker.given_up:
-            return worker.last_row(without_result(job, INTERRUPTED, "it was given up"))
+            return worker.last_row(without_result(job, INTERRUPTED, "the run was abandoned"))
         if chances and worker.known is None:
             self.begin(job)
             self._working[-1].chances = chances
@@ -194,11 +194,11 @@ class Pool:
         clock = time.monotonic() - worker.begun
         late = clock > most + job.test.time / SECOND if job.alone else clock > STILL * most or worker.cpu() > most
         if late:
-            grade, sentence = TIMED_OUT, f"the test had not ended after {most:,.0f} s"
+            grade, sentence = TIMED_OUT, f"the run did not finish within {most:,.0f} s"
         elif worker.memory() > self._limits.bytes:
             grade, sentence = (
                 OUT_OF_MEMORY,
-                f"the test took more than {self._limits.bytes / 1024**2:,.0f} MiB of memory",
+                f"the run used more than {self._limits.bytes / 1024**2:,.0f} MiB of memory",
             )
         else:
             return None
@@ -264,7 +264,7 @@ class _Worker:
         """The row of a job that did not come to its end."""
         if self.known is None:
             return unfinished
-        return msgspec.structs.replace(self.known, warnings=(f"the verdict holds, but {unfinished.sentence}",))
+        return msgspec.structs.replace(self.known, warnings=(f"the verdict stands, but {unfinished.sentence}",))
 
     def interrupt(self) -> None:
         if WINDOWS:

@@ -99,7 +99,7 @@ class Store:
                 self._file.truncate(self._size)
             what = f"{self._path}: cannot be written: {error.strerror}"
             raise RunDirectoryError(
-                f"{what}; the finished tests are kept: make room, and go on with --resume"
+                f"{what}; finished runs are saved: free some space and continue with --resume"
             ) from None
         self._size += len(line)
 
@@ -121,7 +121,7 @@ def create(runs: Path, about: About) -> Path:
         except FileExistsError:
             continue
         except OSError as error:
-            raise RunDirectoryError(f"{path}: cannot be made: {error.strerror}") from None
+            raise RunDirectoryError(f"{path}: cannot be created: {error.strerror}") from None
         try:
             output_file.write(path / CAMPAIGN, [data, b"\n"])
         except OSError as error:
@@ -144,9 +144,9 @@ def read_about(directory: Path) -> About:
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except msgspec.DecodeError as error:
-        raise RunDirectoryError(f"{path}: not a campaign as this version writes it: {error}") from None
+        raise RunDirectoryError(f"{path}: not a valid campaign file: {error}") from None
     if about.version > VERSION:
-        raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: use that one")
+        raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: upgrade to read it")
     return about
 
 
@@ -182,7 +182,9 @@ def _read(path: Path, kind: type[R]) -> Iterator[R]:
                 try:
                     yield _with_states(decode(line))
                 except msgspec.DecodeError as error:
-                    raise RunDirectoryError(f"{path}: line {number} is no result: {error}: remove it") from None
+                    raise RunDirectoryError(
+                        f"{path}: line {number} is not a valid result: {error}: remove it"
+                    ) from None
     except FileNotFoundError:
         return
     except OSError as error:

@@ -33,8 +33,8 @@ def require_traceable(test: Test) -> None:
     """Raises UsageError unless the servers of the test are Python code that runs in this process."""
     if kind_of_test(test).inspect is None or catalogue.is_solution(test.system):
         raise UsageError(
-            f"--coverage is for Python systems in the simulated world, but the servers of {test.system} run in other "
-            "processes here: leave it out"
+            f"--coverage needs a Python system in simulated mode, but the servers of {test.system} run in other "
+            "processes: remove the option"
         )
 
 

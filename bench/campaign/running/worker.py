@@ -56,7 +56,7 @@ def _row(job: Job, early: Callable[[Row], None]) -> Row:
         with unblocked():
             return carry_out(job, early=early)
     except KeyboardInterrupt:
-        return without_result(job, INTERRUPTED, "it had hardly begun")
+        return without_result(job, INTERRUPTED, "the run was interrupted during startup")
     except SplitbrainError as error:
         return without_result(job, NOT_STARTED, str(error))
     except Exception as error:

@@ -5,9 +5,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
+from splitbrain.reports.names import status_name, verdict_name
 from splitbrain.reports.summary import violation_lines
 from splitbrain.reports.trace.table import story_text
-from splitbrain.reports.words import plain, printable
+from splitbrain.reports.words import counted, plain, printable
 
 from ..counting.causes import Cause
 from ..counting.statuses import Status
@@ -32,7 +33,7 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: floa
     cases += _of_causes(triage)
     if interrupted:
         cases.append(case := Element("testcase", classname=plain(name), name="all tests have run"))
-        SubElement(case, "failure", message=f"interrupted after {tally.count:,} of the tests")
+        SubElement(case, "failure", message=f"interrupted after {counted(tally.count, 'run')}")
     if triage.objection and all(case.find("failure") is None for case in cases):
         cases.append(case := Element("testcase", classname=plain(name), name="enough was tested"))
         SubElement(case, "failure", message=triage.objection)
@@ -67,15 +68,18 @@ def _of_causes(triage: Triage) -> Iterator[Element]:
 
     for cause in triage.causes:
         shown = cause.explanation
-        message = f"{f'{cause.count} × ' if cause.count else ''}{shown.row.grade}: {plain(shown.sentence)}"
+        message = (
+            f"{f'{cause.count} × ' if cause.count else ''}{verdict_name(shown.row.grade)}: {plain(shown.sentence)}"
+        )
         title = ", ".join(filter(None, (counted_name(cause), mark(triage, cause))))
         tests = cause.options and f"with {cause.options}"
         tag = "skipped" if is_tolerated(triage, cause) else TAGS.get(triage.status(cause), "failure")
         yield case(cause, tag, message, (title, tests, repeated(cause), *_example(cause)))
     for each in triage.absent:
-        message = f"{each.status}: {plain(each.cause.examples[0].sentence)}"
+        status = status_name(each.status)
+        message = f"{status}: {plain(each.cause.examples[0].sentence)}"
         tag = TAGS.get(each.status, "failure")
-        yield case(each.cause, tag, message, (f"{each.status}: {each.cause.full_name}", *absence(each)))
+        yield case(each.cause, tag, message, (f"{status}: {each.cause.full_name}", *absence(each)))
 
 
 def _example(cause: Cause) -> Iterator[str]:

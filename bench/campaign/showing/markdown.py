@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from splitbrain.reports.assertions import shares_sentence
+from splitbrain.reports.names import status_name
 from splitbrain.reports.words import plain, printable
 
 from ..remembering.triage import Triage
@@ -27,7 +28,7 @@ def markdown(name: str, triage: Triage) -> str:
     for system, tested in sorted(tally.by_system.items()):
         lines += ["", _cell(tally.name_of(system)) + ": " + _escaped(printable(tested_sentence(tested)))]
     for system, shares in tally.assertions.items():
-        lines += ["", f"Assertions of {_cell(tally.name_of(system))}: {shares_sentence(shares)}", ""]
+        lines += ["", f"Assertions in {_cell(tally.name_of(system))}: {shares_sentence(shares)}", ""]
         lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(tally.name_of(system))}: {branches.sentence}"]
@@ -42,7 +43,7 @@ def markdown(name: str, triage: Triage) -> str:
     for each in triage.absent:
         tests = f" (with {_cell(each.cause.options)})" if each.cause.options else ""
         evidence = _escaped(printable(" ".join(absence(each))))
-        lines += ["", f"**{_cell(each.cause.full_name)}**{tests}, {each.status}", "", evidence]
+        lines += ["", f"**{_cell(each.cause.full_name)}**{tests}, {status_name(each.status)}", "", evidence]
     return "\n".join(lines) + "\n"
 
 

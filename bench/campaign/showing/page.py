@@ -83,7 +83,7 @@ def redirect_to(directory: Path) -> str:
 
 
 def _without_causes(tally: Tally) -> str:
-    return "No test failed" if tally.groups else "All tests passed" if tally.count else "No test has ended"
+    return "No run failed" if tally.groups else "All runs passed" if tally.count else "No run finished"
 
 
 def _group(directory: Path, plan: CampaignPlan, triage: Triage, cause: Cause, unfinished: str) -> view.FailureGroup:
@@ -131,14 +131,14 @@ def _size(plan: CampaignPlan, cause: Cause, unfinished: str) -> str:
     shown = cause.explanation
     if shown.results is not None and shown.recorded_size is not None:
         is_smaller = shown.results.size != shown.recorded_size
-        size = shrinkage(shown.results.size, shown.recorded_size) if is_smaller else "It could not be made smaller"
+        size = shrinkage(shown.results.size, shown.recorded_size) if is_smaller else "Could not be shrunk further"
         return f"{size}; then shrinking stopped, because {unfinished}" if unfinished else size
     if plan.job_of(shown.row).alone:
-        return "Not shrunk, because a run in real time cannot be repeated exactly"
+        return "Not shrunk, because a real-time run is not deterministic"
     if shown.report is None:
-        return "Not shrunk, because no run was kept"
+        return "Not shrunk, because no run was saved"
     if shown.results is None:
-        return "Not shrunk, because a repeat did not fail in the same way"
+        return "Not shrunk, because a rerun did not reproduce the failure"
     return f"Not shrunk, because {unfinished}" if unfinished else "Not shrunk"
 
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from splitbrain.reports.assertions import Share, shares_sentence
+from splitbrain.reports.names import fault_name, group_name, status_name, verdict_label, verdict_name
 from splitbrain.reports.sites import SiteCoverage
 from splitbrain.reports.summary import TONES, Line, Tone
 from splitbrain.reports.tested import Tested
@@ -25,11 +26,16 @@ MOST: Final = 20
 
 def counted(tally: Tally) -> str:
     """How many tests there were of each grade."""
-    return _counted(tally.grades) or "no test has finished yet"
+    return _counted(tally.grades) or "no run has finished yet"
 
 
 def _counted(grades: Counter[str]) -> str:
-    return ", ".join(f"{count:,} {grade}" for grade, count in sorted(grades.items()))
+    return ", ".join(f"{count:,} {grade}" for grade, count in sorted(_by_verdict(grades).items()))
+
+
+def _by_verdict(grades: Counter[str]) -> Counter[str]:
+    """The counts by display name, which all inconclusive grades share."""
+    return sum((Counter({verdict_name(grade): count}) for grade, count in grades.items()), Counter())
 
 
 def progress(tally: Tally, done: int, size: int | None, seconds: float, left: float | None) -> str:
@@ -40,26 +46,26 @@ def progress(tally: Tally, done: int, size: int | None, seconds: float, left: fl
     of = "" if size is None else f" of {size:,}"
     ends = "" if left is None else f"; {length(left)} left"
     if not done:
-        return f"{tally.count:,}{of} tests, and the next ones are running{_clock(seconds, left)}"
-    return f"{tally.count:,}{of} tests, {rate:.{0 if rate >= 10 else 1}f} a second{ends}; {counted(tally)}"
+        return f"{tally.count:,}{of} runs finished{_clock(seconds, left)}"
+    return f"{tally.count:,}{of} runs, {rate:.{0 if rate >= 10 else 1}f} per second{ends}; {counted(tally)}"
 
 
 def repeating_progress(done: int, size: int, seconds: float, left: float | None) -> str:
     """The progress of the repeats of examples."""
-    return f"repeating examples, {done:,} of {size:,} runs done{_clock(seconds, left)}"
+    return f"rerunning earlier failures, {done:,} of {size:,} runs done{_clock(seconds, left)}"
 
 
 def keeping_progress(done: int, size: int, seconds: float, left: float | None, *, shrinks: bool) -> str:
     """The progress of the runs that are repeated after the tests."""
-    work = "shrinking and keeping" if shrinks else "keeping"
-    return f"the tests are over; {work} examples, {done} of {size} done{_clock(seconds, left)}"
+    work = "shrinking and saving" if shrinks else "saving"
+    return f"all runs finished; {work} examples, {done} of {size} done{_clock(seconds, left)}"
 
 
 def time_spent(seconds: float, keeping: float, *, shrinks: bool = True) -> str:
-    """The length of a campaign, such as `2 min, of which 40 s to keep and shrink examples`."""
+    """The length of a campaign, such as `2 min (40 s to save and shrink examples)`."""
     whole = f"{seconds:.1f} s" if seconds < 10 else length(seconds)
-    work = "keep and shrink" if shrinks else "keep"
-    return f"{whole}, of which {length(keeping)} to {work} examples" if keeping >= 1 else whole
+    work = "save and shrink" if shrinks else "save"
+    return f"{whole} ({length(keeping)} to {work} examples)" if keeping >= 1 else whole
 
 
 def length(seconds: float) -> str:
@@ -78,8 +84,8 @@ def cause_lines(group: Group) -> list[Line]:
     is_repeat = isinstance(row, Repeat)
     said = (("known", group.known), ("still there", group.is_old), ("new", group.new and not is_repeat))
     mark = next((word for word, is_so in said if is_so), "found")
-    seed = f"seed {row.seed}, repeated" if is_repeat else f"seed {row.seed}"
-    text = f"{mark}: {row.grade.upper()} {plain(group.system_name)}: {plain(group.name)} ({seed})"
+    seed = f"seed {row.seed}, rerun" if is_repeat else f"seed {row.seed}"
+    text = f"{mark}: {verdict_label(row.grade)} {plain(group.system_name)}: {plain(group_name(group.name))} ({seed})"
     return [Line(text, "dim" if group.known else TONES.get(row.grade, "unsure"))]
 
 
@@ -88,7 +94,8 @@ def table(tally: Tally) -> list[tuple[str, ...]]:
     rows = [(*tally.headings, *tally.columns)]
     for kind, grades in sorted(tally.kinds.items()):
         names = (name or "-" for name in kind._replace(system=tally.name_of(kind.system))[: len(tally.headings)])
-        rows.append((*names, *(f"{grades[grade]:,}" if grades[grade] else "-" for grade in tally.columns)))
+        counts = _by_verdict(grades)
+        rows.append((*names, *(f"{counts[verdict]:,}" if counts[verdict] else "-" for verdict in tally.columns)))
     return rows
 
 
@@ -129,7 +136,7 @@ def last_line(tally: Tally, seconds: float) -> Line:
 
 
 def verdict_line(triage: Triage, spent: str) -> Line:
-    """The outcome of a campaign, such as `1 new cause, 1 known: 680 passed, 2 failed, 4 known in 20 s`."""
+    """The outcome of a campaign, such as `1 new failure group, 1 known: 680 passed, 2 failed, 4 known in 20 s`."""
     text = ": ".join(filter(None, (triage.headline, f"{triage.tally.outcome} in {spent}")))
     is_doubtful = triage.exit_code or triage.shortfall
     tone: Tone = "bad" if triage.exit_code == INVALID else "unsure" if is_doubtful else "good"
@@ -148,10 +155,10 @@ def _causes(triage: Triage) -> Iterator[Line]:
         yield from _cause(cause, mark(triage, cause))
     if len(causes) > MOST:
         yield Line("")
-        yield Line(f"… and {len(causes) - MOST:,} more causes in the report", "dim")
+        yield Line(f"… and {len(causes) - MOST:,} more failure groups in the report", "dim")
     for each in triage.absent[:MOST]:
         yield Line("")
-        yield Line(f"{each.status}: {plain(each.cause.full_name)}", tone_of(each.status))
+        yield Line(f"{status_name(each.status)}: {plain(each.cause.full_name)}", tone_of(each.status))
         yield from (Line(f"  with {plain(each.cause.options)}", "dim"),) if each.cause.options else ()
         yield from (Line(f"  {plain(sentence, 1_000)}") for sentence in absence(each))
 
@@ -162,7 +169,7 @@ def tested_sentence(tested: Tested) -> str:
     if not tested.failover_missed:
         return phrase
     advice = "try more seeds, and check that the system can fail over"
-    return f"no failover before the heal, although faults took the leader away: {advice}; {phrase}"
+    return f"no failover was tested, although faults hit the leader: {advice}; {phrase}"
 
 
 def totals(tally: Tally, *, files: bool = False) -> Iterator[Line]:
@@ -205,7 +212,7 @@ def excuse_lines(tally: Tally) -> Iterator[Line]:
 
 def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
     yield Line("")
-    yield Line(f"Assertions of {plain(system)}: {shares_sentence(shares)}", "strong")
+    yield Line(f"Assertions in {plain(system)}: {shares_sentence(shares)}", "strong")
     width = max(len(share.words) for share in shares)
     for share in shares:
         where = f" ({share.location})" if share.location else ""
@@ -216,7 +223,7 @@ def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
 def mark(triage: Triage, cause: Cause) -> str:
     """The label beside a cause's name, such as `new`. Without an earlier campaign, only known causes have one."""
     if cause.known or (triage.previous and cause.failed):
-        return triage.status(cause)
+        return status_name(triage.status(cause))
     return "" if not triage.previous else "new" if cause.new else "still there"
 
 
@@ -232,7 +239,7 @@ def counted_name(cause: Cause) -> str:
 
 def repeated(cause: Cause) -> str:
     """The repeats that have shown the cause; "" if none has."""
-    return f"{number_of(cause.repeats, 'repeat')} of earlier examples failed in this way" if cause.repeats else ""
+    return f"{number_of(cause.repeats, 'rerun')} of earlier examples reproduced it" if cause.repeats else ""
 
 
 def needs(cause: Cause) -> str:
@@ -241,16 +248,16 @@ def needs(cause: Cause) -> str:
 
 
 def fault_list(needed: tuple[str, ...] | None) -> str:
-    """Such as `2 × kill, partition` or `no fault`; "" for None."""
-    counts = sorted(Counter(needed or ()).items())
+    """Such as `2 × kill, partition` or `none`; "" for None."""
+    counts = sorted(Counter(map(fault_name, needed or ())).items())
     listed = ", ".join(family if count == 1 else f"{count} × {family}" for family, count in counts)
-    return "no fault" if needed == () else listed
+    return "none" if needed == () else listed
 
 
 def faults(cause: Cause) -> tuple[str, str] | None:
     """A label and the faults that a failure needs, or else those that all its runs had. None if there are no such."""
     if needs(cause):
-        return "Faults needed", needs(cause)
+        return "Required faults", needs(cause)
     if not cause.failed or not cause.families:
         return None
     label = "Faults in its run" if cause.count + cause.repeats == 1 else "Faults in all its runs"
@@ -261,31 +268,31 @@ def absence(absent: Absent) -> Iterator[str]:
     """The evidence that a remembered cause is gone, or why there is too little."""
     cause = absent.cause
     failures, runs = cause.frequency
-    yield f"It was seen in {failures:,} of {number_of(runs, 'run')}, last in the campaign {cause.last_seen}."
+    yield f"Seen in {failures:,} of {number_of(runs, 'run')}, most recently in campaign {cause.last_seen}."
     if absent.status == "not tested":
-        yield f"This campaign has no test of {cause.system_name}{f' with the bug {cause.bug}' if cause.bug else ''}."
+        yield f"This campaign does not test {cause.system_name}{f' with the bug {cause.bug}' if cause.bug else ''}."
         return
     yield from _repeated_examples([row for row in absent.repeats if row.repeats == "example"])
     if cause.repeats.failures and cause.repeats.passes:
         before = f"{cause.repeats.failures:,} of {number_of(cause.repeats.runs, 'run')}"
-        yield f"With other seeds, these faults failed in {before} before, and in 0 of {cause.repeats.passes:,} since."
-    passed = f"Since it was seen, {number_of(cause.looked, 'run')} that could show it passed"
+        yield f"With other seeds, its fault schedule failed in {before} before, and in 0 of {cause.repeats.passes:,} since."
+    passed = f"Since then, {number_of(cause.looked, 'relevant run')} passed"
     if absent.status == "gone":
         yield f"{passed}."
     else:
-        yield f"{passed}: it takes up to {missing_passes(cause):,} more to call it gone."
+        yield f"{passed}; up to {missing_passes(cause):,} more must pass before it counts as resolved."
     if absent.status == "not seen":
-        yield f'To let the campaign pass meanwhile, add "{cause.full_name}" to `known` in its file.'
+        yield f'To let the campaign pass until then, add "{cause.full_name}" to `known` in the campaign file.'
 
 
 def _repeated_examples(rows: Sequence[Repeat]) -> Iterator[str]:
     for row in rows:
         if row.exit_code == INVALID:
-            yield f"Its example with seed {row.seed} now fails in another way: {row.name}."
+            yield f"Its example with seed {row.seed} now fails differently: {group_name(row.name)}."
         elif not row.passed:
-            yield f"Its example with seed {row.seed} now has no verdict ({row.grade}): {row.sentence}."
+            yield f"Its example with seed {row.seed} neither passed nor failed ({verdict_name(row.grade)}): {row.sentence}."
         elif not row.has_looked:
-            yield f"Its example with seed {row.seed} no longer comes to the place of its failure."
+            yield f"Its example with seed {row.seed} no longer reaches the location of the failure."
     if passed := sum(row.has_looked for row in rows):
         many = "Its" if passed == len(rows) else f"{passed} of its"
         yield "Its example now passes." if len(rows) == 1 else f"{many} {len(rows)} examples now pass."
@@ -304,12 +311,13 @@ def _cause(cause: Cause, label: str) -> Iterator[Line]:
     if shown.sentence:
         yield Line(f"  seed {shown.row.seed}{', shrunk' if shown.is_shrunk else ''}: {plain(shown.sentence, 1_000)}")
     if shown.place:
-        yield Line(f"  place: {plain(shown.place, 1_000)}")
+        yield Line(f"  location: {plain(shown.place, 1_000)}")
     if shown.needs is not None:
-        yield Line(f"  needs {needs(cause)}" + (f"; ends in {plain(shown.function)}" if shown.function else ""))
+        function = f"; detected in {plain(shown.function)}" if shown.function else ""
+        yield Line(f"  required faults: {needs(cause)}{function}")
     yield Line(f"  {shown.command}", "command")
 
 
 def _clock(seconds: float, left: float | None) -> str:
-    ends = "" if left is None else f", {length(left)} left" if left > 0 else ", over its time"
-    return f"; {seconds // 60:.0f}:{int(seconds % 60):02} so far{ends} (Ctrl-C keeps the results)"
+    ends = "" if left is None else f", {length(left)} left" if left > 0 else ", past the time limit"
+    return f"; {seconds // 60:.0f}:{int(seconds % 60):02} elapsed{ends} (Ctrl-C keeps the results)"
