@@ -88,7 +88,7 @@ def shares_sentence(shares: Sequence[Share]) -> str:
 
 
 def run_sentence(assertions: Sequence[Assertion]) -> str:
-    """The assertions of one run in short, such as `2 of 3 invariants checked; 1 of 4 sometimes/reachable assertions met`."""
+    """The assertions of one run in short, such as `2 of 3 invariants checked; 1 of 4 sometimes/reachable met`."""
     goals = [each.met for each in assertions if each.kind in GOALS]
     # An `unreachable` needs no visit to be checked.
     invariants = [each.met or each.kind == "unreachable" for each in assertions if each.kind not in GOALS]
@@ -96,5 +96,5 @@ def run_sentence(assertions: Sequence[Assertion]) -> str:
     if invariants:
         parts.append(f"{sum(invariants):,} of {counted(len(invariants), 'invariant')} checked")
     if goals:
-        parts.append(f"{sum(goals):,} of {len(goals):,} sometimes/reachable assertions met")
+        parts.append(f"{sum(goals):,} of {len(goals):,} sometimes/reachable met")
     return "; ".join(parts)

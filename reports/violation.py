@@ -54,8 +54,8 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def expected(self) -> str:
-        """A line with the allowed responses; "" if they are unknown."""
-        if not self.allowed:
+        """A line with the allowed responses; "" if they are unknown, or in `sentence` already."""
+        if not self.allowed or self.sentence.endswith(either(self.allowed)):
             return ""
         return f"Expected: {either(self.allowed)}"
 

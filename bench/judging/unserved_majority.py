@@ -25,8 +25,8 @@ class UnservedMajority:
     @property
     def sentence(self) -> str:
         return (
-            f"{' and '.join(self.servers)} could reach each other, but served no client for {duration(self.length)} of a "
-            f"partition ({counted(self.operations, 'operation')} tried): see their logs, and check that clients try "
+            f"{' and '.join(self.servers)} could reach each other, but served no client for {duration(self.length)} of "
+            f"a partition ({counted(self.operations, 'operation')} tried): see their logs, and check that clients try "
             "another server; if an election may take that long, set `failover`"
         )
 

@@ -275,7 +275,7 @@ def absence(absent: Absent) -> Iterator[str]:
     yield from _repeated_examples([row for row in absent.repeats if row.repeats == "example"])
     if cause.repeats.failures and cause.repeats.passes:
         before = f"{cause.repeats.failures:,} of {number_of(cause.repeats.runs, 'run')}"
-        yield f"With other seeds, its fault schedule failed in {before} before, and in 0 of {cause.repeats.passes:,} since."
+        yield f"With other seeds, its faults failed in {before} before, and in 0 of {cause.repeats.passes:,} since."
     passed = f"Since then, {number_of(cause.looked, 'relevant run')} passed"
     if absent.status == "gone":
         yield f"{passed}."
@@ -290,7 +290,7 @@ def _repeated_examples(rows: Sequence[Repeat]) -> Iterator[str]:
         if row.exit_code == INVALID:
             yield f"Its example with seed {row.seed} now fails differently: {group_name(row.name)}."
         elif not row.passed:
-            yield f"Its example with seed {row.seed} neither passed nor failed ({verdict_name(row.grade)}): {row.sentence}."
+            yield f"Its example with seed {row.seed} now has no verdict ({verdict_name(row.grade)}): {row.sentence}."
         elif not row.has_looked:
             yield f"Its example with seed {row.seed} no longer reaches the location of the failure."
     if passed := sum(row.has_looked for row in rows):
