@@ -1,4 +1,4 @@
-"""A set that grows, in Maelstrom's protocol: nodes tell each other all that they have.
+"""A grow-only set for Maelstrom's protocol: each node gossips its full state.
 
 splitbrain run maelstrom --bin "python3 node.py" --workload g-set --time 10s
 """
@@ -26,17 +26,17 @@ def gossip() -> None:
 
 for line in sys.stdin:
     message = json.loads(line)
-    source, asked = message["src"], message["body"]
-    if asked["type"] == "merge":
-        elements = elements | set(asked["elements"])
+    source, request = message["src"], message["body"]
+    if request["type"] == "merge":
+        elements = elements | set(request["elements"])
         continue
-    answer = {"type": asked["type"] + "_ok", "in_reply_to": asked["msg_id"]}
-    if asked["type"] == "init":
-        name = asked["node_id"]
-        others = [node for node in asked["node_ids"] if node != name]
+    reply = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"]}
+    if request["type"] == "init":
+        name = request["node_id"]
+        others = [node for node in request["node_ids"] if node != name]
         threading.Thread(target=gossip, daemon=True).start()
-    elif asked["type"] == "add":
-        elements = elements | {asked["element"]}
-    elif asked["type"] == "read":
-        answer["value"] = sorted(elements)
-    send(source, answer)
+    elif request["type"] == "add":
+        elements = elements | {request["element"]}
+    elif request["type"] == "read":
+        reply["value"] = sorted(elements)
+    send(source, reply)

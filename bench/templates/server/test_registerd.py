@@ -1,19 +1,12 @@
-"""The replicas under faults, as a test for pytest."""
+"""A pytest test that runs the replicas under faults."""
 
 import pytest
-from splitbrain import Test, run
-
-SECOND = 1_000_000_000
+from splitbrain import run
 
 
 @pytest.mark.parametrize("workload", ["register", "tickets:workload"])
 def test_nothing_is_lost_when_a_replica_is_killed(workload: str) -> None:
-    test = Test(
-        system="registers:system",
-        workload=workload,
-        faults="kill",
-        seed=1,
-        time=2 * SECOND,
+    result = run(
+        "registers:system", workload=workload, faults="kill", seed=1, time="2s"
     )
-    record = run(test).record
-    assert record.grade == "valid", f"{record.sentence}\n{record.command}"
+    assert result, result.explain()

@@ -1,4 +1,4 @@
-"""The store under faults, as a test for pytest."""
+"""A pytest test that runs the store under faults."""
 
 from splitbrain import run
 
