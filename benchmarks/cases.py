@@ -39,7 +39,7 @@ CASES = (
             "keys": 1,
             "rate": 100,
         },
-        "A late answer confirms a newer read ([etcd#20418](https://github.com/etcd-io/etcd/issues/20418)).",
+        "A late response confirms a newer read ([etcd#20418](https://github.com/etcd-io/etcd/issues/20418)).",
     ),
     Case(
         "etcd-watch",
@@ -71,7 +71,7 @@ CASES = (
         "galera-snapshot",
         "galera",
         with_options(APPEND, isolation="snapshot"),
-        "It is judged as snapshot isolation.",
+        "It is checked as snapshot isolation.",
         finds=False,
     ),
     Case(
@@ -84,9 +84,9 @@ CASES = (
         "nats-2.15.1",
         "nats",
         {**ISOLATED, "keys": 1},
-        "A replaced leader answers reads ([nats-server#7146](https://github.com/nats-io/nats-server/pull/7146)).",
+        "A deposed leader serves reads ([nats-server#7146](https://github.com/nats-io/nats-server/pull/7146)).",
     ),
-    Case("nats-direct", "nats", with_options(ISOLATED, reads="direct"), "Any replica answers a direct read."),
+    Case("nats-direct", "nats", with_options(ISOLATED, reads="direct"), "Any replica serves a direct read."),
     Case(
         "nats-power",
         "nats",
@@ -113,7 +113,7 @@ CASES = (
         "postgres-repeatable-read",
         "postgres",
         with_options(APPEND, isolation="repeatable_read"),
-        "It is judged as snapshot isolation.",
+        "It is checked as snapshot isolation.",
         finds=False,
     ),
     Case("pysyncobj-no-journal", "pysyncobj", with_options(CRASHED, journal="no"), "A killed server forgets its log."),
@@ -125,7 +125,7 @@ CASES = (
         with_options({**CRASHED, "workload": "queue"}, confirms="off"),
         "A message without a confirm may be lost.",
     ),
-    Case("redis", "redis", ISOLATED, "A replaced primary continues to serve."),
+    Case("redis", "redis", ISOLATED, "A deposed primary continues to serve."),
     Case(
         "redis-set",
         "redis",
@@ -145,7 +145,7 @@ CASES = (
             {"faults": "benchmarks/lost-answers.json", "servers": 1, "time": "19s", "timeout": "20s", "clients": 24},
             driver="defaults",
         ),
-        "redis-py sends a command again when its answer is lost.",
+        "redis-py sends a command again when its response is lost.",
     ),
     Case(
         "zookeeper-plain",

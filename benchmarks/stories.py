@@ -1,4 +1,4 @@
-"""Writes benchmarks/stories.md: ten planted bugs of ten systems, each with the key events of a run that found it.
+"""Writes benchmarks/stories.md: one planted bug per bundled store, with the key events of a run that found it.
 
     python benchmarks/stories.py
 
@@ -25,26 +25,15 @@ from seed_search import first, seeds_and_workloads
 ROOT = Path(__file__).resolve().parents[1]
 STORIES = ROOT / "benchmarks/stories.md"
 
-INTRODUCTION = """# Ten bugs and their key events
+INTRODUCTION = """# Example failures
 
-Each was planted in a bundled system, found by a run, and shrunk. These are the
-[key events](../docs/how-to/failures.md) of that run. The bug is named below each table.
+Each table shows the [key events](../docs/how-to/failures.md) of a minimized run with a planted bug.
+Try to identify the bug before you expand its description.
 `python benchmarks/stories.py` writes this page.
 """
 
 
-CHOSEN = (
-    "exactly_once/volatile-table",
-    "versioned/answers-unsynced",
-    "lock_service/maybe-is-mine",
-    "two_phase_commit/answers-twice",
-    "primary_backup/backup-reads",
-    "raft/reads-locally",
-    "paxos/ignores-votes",
-    "lww/no-repair",
-    "unique_ids/no-epoch",
-    "cristian/any-answer",
-)
+CHOSEN = ("primary_backup/backup-reads", "paxos/ignores-votes", "sharded/serves-on")
 """Systems and their bugs."""
 
 
