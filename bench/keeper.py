@@ -109,7 +109,7 @@ class Keeper:
                 self._place.remove_if_empty()
                 if self._place.has_events():
                     history = self._place.path / HISTORY
-                    error.add_note(f"the recorded history is kept; check it with: {replay_command(history, 'check')}")
+                    error.add_note(f"the recorded history is saved; check it with: {replay_command(history, 'check')}")
 
     @property
     def path(self) -> Path | None:

@@ -17,7 +17,7 @@ from .directories.names import OTHERS, RESULTS
 from .driving.replay_command import replay_command
 from .run import RunResult
 
-CUT: Final = "this trial has only some of the requests, and a correct system could fail for lack of the others"
+CUT: Final = "this shrink attempt omits some requests, which could make even a correct system fail"
 
 
 def may_lack_requests(result: RunResult) -> bool:
@@ -38,7 +38,7 @@ def with_workload_doubt(result: RunResult) -> RunResult:
 
 def second_failure_lines(sentence: str, command: str, doubts: Sequence[Doubt] = ()) -> list[Line]:
     """A second failure, with the command that shows it."""
-    text = f"A repeat failed in another way: {clipped(sentence, 160)}"
+    text = f"A rerun failed differently: {clipped(sentence, 160)}"
     return [
         Line(f"{text} ({CUT})", "unsure") if "partial-workload" in doubts else Line(text, "bad"),
         Line(f"  {command}", "command"),

@@ -132,12 +132,12 @@ class _Hosted:
         try:
             asked = operations_of(body)
         except (KeyError, TypeError, ValueError, AttributeError) as problem:
-            self._reply(src, body, error(12, f"{body['type']} cannot be read: {problem}"))
+            self._reply(src, body, error(12, f"malformed {body['type']} request: {problem}"))
             return
         if asked is None:
-            self._reply(src, body, error(10, f"{self._system.name} does not know {body['type']}"))
+            self._reply(src, body, error(10, f"{self._system.name} does not support {body['type']}"))
         elif not self._free:
-            self._reply(src, body, error(11, f"{CLIENTS} requests are open already"))
+            self._reply(src, body, error(11, f"too many pending requests (limit {CLIENTS})"))
         else:
             client = self._free.pop()
             self._busy[client] = _Request(src, body, list(asked))

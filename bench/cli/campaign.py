@@ -81,33 +81,33 @@ LONGEST_NAME: Final = 40
 @click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...", shell_complete=completion.systems)
 @length(
     "--for",
-    help="Length of the campaign, including the time to shrink failures. Tests run with one seed after the other.",
+    help="Run consecutive seeds for this long, including the time spent shrinking failures.",
 )
-@number("--seeds", help=f"Number of seeds for each test. [default: {SEEDS}]")
-@number("--seed", low=0, help="The first seed. [default: 0; with --for, the next one after the last campaign]")
-@click.option("--resume", is_flag=True, help="Resume the last campaign of the same name.")
-@click.option("--name", help="Name of the campaign and of its directory. [default: the file's name, or the systems]")
+@number("--seeds", help=f"Number of seeds per configuration. [default: {SEEDS}]")
+@number("--seed", low=0, help="First seed. [default: 0; with --for, continue from the previous campaign]")
+@click.option("--resume", is_flag=True, help="Continue the last campaign with the same name.")
+@click.option("--name", help="Campaign name, also used for its directory. [default: the file name or the system names]")
 @jobs_option(formerly="--processes")
 @click.option("--cluster", metavar="ADDRESS", help="Run the tests on a Dask cluster, for example tcp://scheduler:8786.")
-@length("--wait-for-workers", default="20s", help="End the campaign if the cluster has no usable worker for this long.")
+@length(
+    "--wait-for-workers", default="20s", help="Stop the campaign if the cluster has no usable worker for this long."
+)
 @click.option(
     "--keep-bundle", is_flag=True, help="Store the adapter and its programs with failures, for `replay --bundle`."
 )
 @number(
     "--max-failures",
-    help="End the campaign after this number of failures. Causes that its file lists as known do not count.",
+    help="Stop after this many failures, not counting those that the campaign file lists as known.",
 )
-@number(
-    "--keep", low=0, default=3, help="Number of run directories to keep for each cause. The simplest runs are kept."
-)
-@click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML, for a CI server.")
+@number("--keep", low=0, default=3, help="Number of runs to save per failure group. The simplest runs are preferred.")
+@click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML.")
 @click.option("--markdown", type=WRITTEN, help="Write the results to this file as Markdown.")
 @length(
     "--test-time",
     default="10m",
-    help="Time limit for one test. A test in real time gets this in addition to its own length.",
+    help="Time limit per run. In real time, the run's own duration is added to it.",
 )
-@size("--test-memory", default="4G", help="Memory limit for one test.")
+@size("--test-memory", default="4G", help="Memory limit per run.")
 @partial(shrinking, default="1m")
 @run_options
 @runs_dir
@@ -134,16 +134,16 @@ def command(
     runs_dir: Path,
     **more: int | None,
 ) -> Output:
-    """Run many tests on all cores, and sort their failures by cause.
+    """Run many seeds and configurations on all cores, and group the failures.
 
-    Give SYSTEMS with options as for `splitbrain run`, or a TOML FILE that lists the tests. Options
-    on the command line override those of the file. One run of each cause is shrunk. A campaign that was killed goes on
-    with --resume. A cause that an earlier campaign of the same name has found stays open until it is gone.
+    Pass one or more systems with the options of `splitbrain run`, or a TOML campaign file. Command-line options
+    override the file. One run per failure group is shrunk. Failure groups are tracked across campaigns with the same
+    name until they are resolved. Use --resume to continue an interrupted campaign.
     """
     wanted = _wanted(what, requested, seed)
     time_for = more["for"] or (None if seeds else wanted.time)
     if seeds and more["for"]:
-        raise UsageError("--seeds and --for exclude each other: leave one out")
+        raise UsageError("--seeds and --for are mutually exclusive: pass only one")
     for path in (junit, markdown):
         require_folder(path)
     plan = CampaignPlan(
@@ -156,7 +156,7 @@ def command(
         require_runnable(plan.tests)
     earlier = campaigns(runs_dir, name)
     if resume and not earlier:
-        raise UsageError(f"there is no campaign {name} in {runs_dir} to go on with: leave out --resume")
+        raise UsageError(f"no campaign named {name} in {runs_dir}: omit --resume to start one")
     resumed = earlier.pop() if resume else None
     before = recall(earlier, _note)
     if not wanted.has_seed:
@@ -170,7 +170,10 @@ def command(
     executor: Cluster | Pool
     if cluster is None:
         at_once = 1 if all(test.alone for test in plan.tests) else jobs()
-        executor, where = Pool(at_once, limits, early=early), f"{at_once} at once" if at_once > 1 else "one at a time"
+        executor, where = (
+            Pool(at_once, limits, early=early),
+            f"{at_once} in parallel" if at_once > 1 else "one at a time",
+        )
     else:
         from ..campaign.running.dask_pool import Cluster as Dask  # which few have
 
@@ -230,7 +233,7 @@ def command(
         show(
             [
                 Line(""),
-                Line("Interrupted. The finished tests are kept; go on with:", "strong"),
+                Line("Interrupted. Finished runs are saved. To continue:", "strong"),
                 Line(f"  {again}", "command"),
             ]
         )
@@ -243,7 +246,7 @@ def command(
 def _bundle(plan: CampaignPlan) -> Bundle:
     tests = [job.test for job in plan.tests]
     if left_out := sorted({shown_path(path) for test in tests for path in unbundled_data(test)}):
-        _note(f"your code names files that are not bundled; if it needs them, pass --include {','.join(left_out)}")
+        _note(f"your code refers to files that are not bundled; if it needs them, pass --include {','.join(left_out)}")
     return bundle_of(tests)
 
 
@@ -277,7 +280,7 @@ def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Co
         tests = tuple(requested.job(requested.test(system, seed or 0)) for system in what)
         return Contents(tests, has_seed=seed is not None)
     if len(what) > 1:
-        raise UsageError(f"{files[0]} says which systems are tested: give it alone")
+        raise UsageError(f"{files[0]} already lists the systems to test: pass no other file or system")
     context = click.get_current_context()
     theirs = {"seed", *(str(option.name) for option in of_tests.params)}
     given = [name for name in theirs if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE]
@@ -307,9 +310,11 @@ def _require_same(directory: Path, now: About) -> None:
     """Raises UsageError if going on would mix results that have nothing to do with each other."""
     before = read_about(directory)
     if _without_fixed(before.plan) != _without_fixed(now.plan):
-        raise UsageError(f"{directory}: that campaign has other tests: leave out --resume to begin anew")
+        raise UsageError(f"{directory}: that campaign has different configurations: omit --resume to start a new one")
     for change in changes(before.provenance, now.provenance):
-        raise UsageError(f"{directory}: {change}: check out the recorded version, or leave out --resume to begin anew")
+        raise UsageError(
+            f"{directory}: {change}: check out the recorded version, or omit --resume to start a new campaign"
+        )
 
 
 def _without_fixed(plan: CampaignPlan) -> list[Job]:
@@ -330,7 +335,7 @@ def _near_misses(known: tuple[str, ...], triage: Triage) -> Iterator[str]:
     for cause in triage.causes:
         alike = [each for each in sorted(unused) if each.endswith(f": {cause.name}")]
         for entry in () if cause.known else alike or get_close_matches(cause.full_name, unused, 1, 0.9):
-            yield f'"{entry}" in `known` does not match the cause "{cause.full_name}"'
+            yield f'"{entry}" in `known` does not match the failure group "{cause.full_name}"'
 
 
 def _note(text: str) -> None:

@@ -47,7 +47,7 @@ def read(path: Path, overrides: Mapping[str, Any] | None = None) -> Contents:
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from None
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
-        raise UsageError(f"{path}: is not TOML: {error}") from None
+        raise UsageError(f"{path}: invalid TOML: {error}") from None
     try:
         return _contents(data, overrides or {})
     except click.ClickException as error:
@@ -59,18 +59,18 @@ def read(path: Path, overrides: Mapping[str, Any] | None = None) -> Contents:
 def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents:
     tables = data.get(TESTS, [{}])
     if not isinstance(tables, list) or not tables or not all(isinstance(table, dict) for table in tables):
-        raise UsageError(f"{TESTS} are tables: write [[{TESTS}]] above each")
+        raise UsageError(f"{TESTS} must be an array of tables: start each with [[{TESTS}]]")
     shared = {name: value for name, value in data.items() if name != TESTS}
     for table in tables:
         for name in (TESTS, SEEDS, TIME, KNOWN):
             if name in table:
-                raise UsageError(f"{name} is for all tests: write it above the first [[{TESTS}]]")
+                raise UsageError(f"{name} applies to the whole campaign: move it above the first [[{TESTS}]]")
     tests = tuple(job for table in tables for job in _matrix(_current(shared) | _current(table), overrides))
     if SEEDS in data and TIME in data:
-        raise UsageError(f"{SEEDS} and {TIME} exclude each other: leave one out")
+        raise UsageError(f"{SEEDS} and {TIME} are mutually exclusive: remove one")
     known = data.get(KNOWN, [])
     if not isinstance(known, list) or not all(isinstance(cause, str) for cause in known):
-        raise UsageError(f"{KNOWN} is a list of causes, as the campaign prints them")
+        raise UsageError(f"{KNOWN} must be a list of failure group names, as printed by the campaign")
     return Contents(
         tests=tests,
         seeds=_number(data, SEEDS, 1) if SEEDS in data else None,
@@ -91,15 +91,15 @@ def _current(table: Mapping[str, Any]) -> dict[str, Any]:
 def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[Job]:
     """Every combination of the values."""
     if SYSTEM not in table:
-        raise UsageError(f'no {SYSTEM} is named: write {SYSTEM} = "raft", or a list of several')
+        raise UsageError(f'missing key {SYSTEM}: add {SYSTEM} = "raft", or a list of systems')
     for name in table:
         if name not in OWN and name not in _OPTIONS:
             close = get_close_matches(name, (*OWN, *_OPTIONS), 1)
             hint = f": did you mean {close[0]}?" if close else ": the keys are the options of `splitbrain run`"
-            raise UsageError(f"there is no key {name!r}{hint}")
+            raise UsageError(f"unknown key {name!r}{hint}")
     for name, value in table.items():
         if value == [] and name != KNOWN:
-            raise UsageError(f"{name} is an empty list: give at least one value, or leave it out")
+            raise UsageError(f"{name} is an empty list: add a value, or remove the key")
     seed = overrides.get(SEED, _number(table, SEED, 0) if SEED in table else 0)
     options = {name: _several(value) for name, value in table.items() if name not in OWN}
     if "include" in options:  # These files belong together, and are no alternatives.
@@ -113,7 +113,7 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
             except UsageError as error:
                 if str(system) in str(error):
                     raise
-                raise UsageError(f"in a test of {system}: {error}") from None
+                raise UsageError(f"in a configuration of {system}: {error}") from None
 
 
 def _requested(words: list[str], overrides: Mapping[str, Any]) -> Requested:
@@ -149,7 +149,7 @@ def _words(name: str, value: object) -> list[str]:
 def _number(table: Mapping[str, Any], name: str, least: int) -> int:
     value = table[name]
     if not isinstance(value, int) or isinstance(value, bool) or value < least:
-        raise UsageError(f"{name} is {value!r}: give a whole number, at least {least}")
+        raise UsageError(f"{name} is {value!r}: expected an integer of at least {least}")
     return value
 
 

@@ -30,8 +30,8 @@ _GIBIBYTE: Final = 2**30
         "splitbrain check latest",
     ),
     groups={
-        "Meaning of the history": "--model --level --workload --initial --isolated",
-        "Reading the files": "--format --fields --answers --f --join --runs-dir",
+        "Specification": "--model --level --workload --initial --isolated",
+        "Input": "--format --fields --answers --f --join --runs-dir",
         "Search": "--engine --time --memory --max-states",
         "Output": "--verbose --quiet --json --report",
     },
@@ -42,75 +42,72 @@ _GIBIBYTE: Final = 2**30
     "models",
     multiple=True,
     metavar="[PATTERN=]MODEL",
-    help=f"Model that the histories must satisfy: {', '.join(NAMES)}. A first value follows a colon, as in "
-    "cas-register:0. `splitbrain list models` lists the operations of each model. Name a model of your own as "
-    "module:NAME. With a PATTERN, the model applies only to files whose path matches; the last match counts. "
-    "[default: found from the operations]",
+    help=f"Model to check against: {', '.join(NAMES)}, or module:NAME for a custom model (see `splitbrain list "
+    "models`). Append an initial value after a colon, as in cas-register:0. With PATTERN, the model applies "
+    "only to matching paths; the last match wins. [default: inferred from the operations]",
 )
 @click.option(
     "--level",
     metavar="LEVEL",
-    help="Level that transactions or single operations must have (see `splitbrain list levels`). [default: that of "
-    "the system in a run or of the test in a store, else strict-serializable or linearizable]",
+    help="Required isolation or consistency level (see `splitbrain list levels`). [default: the level recorded with "
+    "the history, otherwise strict-serializable or linearizable]",
 )
 @click.option(
     "--initial",
     metavar="JSON",
-    help='Value that every key holds at first, such as 0, or one for each key, such as {"x": 5, "y": 6}. The value of '
-    "a set, a queue or a list is the list of its elements. [default: as the file says, else nothing]",
+    help='Initial value of every key, such as 0, or per key, such as {"x": 5, "y": 6}. For a set, queue or list, '
+    "pass a list of elements. [default: from the file, otherwise empty]",
 )
 @click.option(
     "--f",
     "renames",
     multiple=True,
-    metavar="SAID=MEANT",
-    help="Read an operation of the file as an operation of the model, for example put=write; sync=none leaves it out.",
+    metavar="FROM=TO",
+    help="Map an operation name in the file to one of the model's, as in put=write. sync=none ignores sync operations.",
 )
 @click.option(
     "--workload",
     metavar="NAME",
-    help="Judge with the checkers of this workload: a name of `splitbrain list workloads`, or module:attribute.",
+    help="Use this workload's checkers: a name from `splitbrain list workloads`, or module:attribute.",
 )
-@click.option(
-    "--format", type=click.Choice(list(FORMATS)), help="Format of the files. [default: found from their content]"
-)
+@click.option("--format", type=click.Choice(list(FORMATS)), help="File format. [default: detected from the content]")
 @click.option(
     "--fields",
     multiple=True,
     metavar="MEANING=FIELD,...",
-    help="Meaning of the fields in files of another recorder, for example client=worker,input=args.value,none=term. "
-    "[default: found from their names and values]",
+    help="Field mapping for a custom format, as in client=worker,input=args.value,none=term. [default: inferred from "
+    "field names and values]",
 )
 @click.option(
     "--answers",
     multiple=True,
     metavar="[F:]WORD=MEANING,...",
-    help="Meaning of the words in outcomes and answers: ok, fail, info, null, absent or value, for example "
-    "N/A=null,denied=fail. With F, only for that operation. [default: found from the words]",
+    help="Map status and response strings to ok, fail, info, null, absent or value, as in N/A=null,denied=fail. F "
+    "limits a mapping to one operation. [default: inferred]",
 )
 @click.option(
     "--join/--no-join",
     default=None,
-    help="Check all files as one history, for example if each client wrote its own. Their times must come from one "
-    "clock. [default: ask if they look like parts of one history and the verdict depends on it]",
+    help="Check all files as one history, for example if each client wrote its own. Timestamps must come from the "
+    "same clock. [default: ask if they look like parts of one history and the verdict depends on it]",
 )
 @click.option(
     "--engine",
     type=click.Choice(list(BY_NAME)),
-    help="Algorithm that decides linearizability. [default: the cheapest that applies]",
+    help="Linearizability algorithm. [default: the cheapest applicable one]",
 )
 @length(
     "--time",
     default=f"{SECONDS:g}s",
-    help="Time limit for reading and judging each history; a check that takes longer ends as unknown.",
+    help="Time limit for reading and checking each history. If it is exceeded, the verdict is inconclusive.",
 )
-@size("--memory", default=f"{BYTES // _GIBIBYTE}G", help="Maximum memory for the states that the checker explores.")
-@number("--max-states", default=CONFIGURATIONS, help="Maximum number of states that the checker explores for each key.")
+@size("--memory", default=f"{BYTES // _GIBIBYTE}G", help="Memory limit for the checker's search.")
+@number("--max-states", default=CONFIGURATIONS, help="Maximum number of states that the checker explores per key.")
 @click.option(
-    "--json", "as_json", is_flag=True, help="Print one JSON object for each history, with its verdicts and evidence."
+    "--json", "as_json", is_flag=True, help="Print one JSON object per history, with its verdicts and counterexamples."
 )
 @click.option(
-    "--report", type=click.Path(dir_okay=False), help="Write an HTML report to this file. Needs a single HISTORY."
+    "--report", type=click.Path(dir_okay=False), help="Write an HTML report to this file. Requires a single HISTORY."
 )
 @click.option(
     "--runs-dir", type=click.Path(file_okay=False), default="runs", help="Directory in which `latest` is looked up."
@@ -118,10 +115,11 @@ _GIBIBYTE: Final = 2**30
 @isolation
 @verbosity_options
 def command(paths: tuple[str, ...], time: int, memory: int, max_states: int, runs_dir: str, **options: Any) -> int:
-    """Judge each HISTORY, a file, a run directory, or a folder of them: is it linearizable? `-` is standard input.
+    """Check recorded histories for linearizability or another consistency level.
 
-    Prints one line for each history, and the evidence if there is only one history. A history that is not decided
-    within --time, --memory and --max-states is unknown. HISTORY may also be `latest`, or the id of a run.
+    HISTORY is a file, a run directory, a directory of either, a run id, `latest`, or `-` for standard input. Prints one
+    verdict per history, and the counterexample if there is only one history. A check that exceeds --time, --memory or
+    --max-states is inconclusive.
     """
     paths = tuple(_located(path, runs_dir) for path in paths)
     return check_paths(paths, Budget(time / SECOND, max_states, memory), **options)

@@ -10,6 +10,7 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.reading import Reading, command_line
 from splitbrain.reports.clients import client_names, names_in_file, renamed
+from splitbrain.reports.names import anomaly_name, verdict_label, verdict_name
 from splitbrain.reports.summary import TONES, Line
 from splitbrain.reports.words import counted, printable
 from splitbrain.support import output_file
@@ -29,7 +30,7 @@ def headline(checked: CheckResult) -> Line:
     judged = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
     by = "; ".join((*dict.fromkeys(map(judge_of, judged)), *assumed(checked.choice.checkers))) if judged else ""
     sentence = _as_in_file(checked, checked.sentence)
-    text = f"{checked.grade.upper():7}  {checked.path}  {sentence}{f' ({by})' if by else ''}"
+    text = f"{verdict_label(checked.grade):7}  {checked.path}  {sentence}{f' ({by})' if by else ''}"
     return Line(text, TONES.get(checked.grade, "unsure"), verdict=True)
 
 
@@ -43,7 +44,7 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
 
         for explanation in explanations(verdict, checked.history, checked.began):
             sentence, *rest = explanation.lines()
-            found += [f"{explanation.anomaly}: {sentence}", *rest]
+            found += [f"{anomaly_name(explanation.anomaly)}: {sentence}", *rest]
             ends.append(len(found))
     if verbosity() != "verbose" and ends[1:]:
         found[ends[0] :] = [f"… and {counted(len(ends) - 1, 'more violation')}: run with -v"]
@@ -67,7 +68,11 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
 
     width = max(len(each.label) for each in checked.alternatives)
     return [
-        Line(f"  {each.label:{width}} → {each.grade:9} {each.advice or f'{join(command)} {each.options}'}", "command")
+        Line(
+            f"  {each.label:{width}} → {verdict_name(each.grade):9} "
+            + (each.advice or f"{join(command)} {each.options}"),
+            "command",
+        )
         for each in checked.alternatives
     ]
 
@@ -128,7 +133,7 @@ def _as_in_file(checked: CheckResult, said: _Said) -> _Said:
 
 def hint(model: str) -> str:
     """Tell the user that the history would be valid by this other model."""
-    return f"it is valid with --model {model}; nothing in a history says which is right"
+    return f"it is valid with --model {model}; the history does not show which model applies"
 
 
 def to_json(checked: CheckResult) -> str:
@@ -176,7 +181,7 @@ def write_report(checked: CheckResult, report: str) -> None:
     """Write the page: the evidence, a timeline, latencies. Raises RunDirectoryError if that cannot be."""
     from splitbrain.reports.page import render_check
 
-    facts = [("judged by", "; ".join(dict.fromkeys(map(judge_of, checked.verdicts))))]
+    facts = [("checked by", "; ".join(dict.fromkeys(map(judge_of, checked.verdicts))))]
     if len(checked.verdicts) == 1 and "model" in checked.verdicts[0].details:
         facts = [("model", model_of(checked.verdicts[0])), ("decided by", engines_of(checked.verdicts[0]))]
     if checked.reading is not None:

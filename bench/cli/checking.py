@@ -50,11 +50,11 @@ def check_paths(
 ) -> int:
     """Judge and show each history, and return the exit code. The options are described in check.py."""
     if report is not None and len(paths) > 1 and not join:
-        raise UsageError(f"--report is for one history: {len(paths)} are named")
+        raise UsageError(f"--report requires a single history, but got {len(paths)}")
     if report is not None and not os.path.isdir(os.path.dirname(report) or "."):
-        raise UsageError(f"--report {report}: there is no folder {os.path.dirname(report)}: make it first")
+        raise UsageError(f"--report {report}: directory {os.path.dirname(report)} does not exist: create it first")
     if level is not None and workload:
-        raise UsageError("--level and --workload both say who judges: leave one out")
+        raise UsageError("--level and --workload are mutually exclusive: pass only one")
     by_pattern, usual = [_model(text) for text in models], None if level is None else level_named(level)
     names = parse_names(renames)
     if initial is not None:
@@ -63,9 +63,9 @@ def check_paths(
     budget = budget or Budget()
     found, codes = _found(paths)
     if report is not None and len(found) > 1 and not join:
-        raise UsageError(f"--report is for one history: there are {len(found)} in {paths[0]}")
+        raise UsageError(f"--report requires a single history, but {paths[0]} contains {len(found)}")
     if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in found}:
-        raise UsageError(f"--report {report}: that is the history itself: name another file")
+        raise UsageError(f"--report {report} would overwrite the history: choose a different file")
     unused: list[set[tuple[str, str]]] = []
 
     def asked_for(name: str) -> Asked:

@@ -11,12 +11,12 @@ from ..exits import NOT_A_PASS
 
 
 @click.command()
-@click.option("--forget", is_flag=True, help="Drop the records of clusters that cannot be restored, or are gone.")
+@click.option("--forget", is_flag=True, help="Forget clusters that cannot be restored or no longer exist.")
 def command(forget: bool) -> int:
-    """Undo the faults and remove the processes and data that killed runs have left behind.
+    """Remove the faults, processes and data left behind by killed runs.
 
-    Only things that a run recorded as its own are removed. Runs that are still going on are left alone. A cluster's
-    password comes from its file or from SPLITBRAIN_PASSWORD. The exit code is 2 if a cluster is not as it was.
+    Only resources that a run recorded as its own are removed, and active runs are not affected. A cluster's password is
+    read from its cluster file or from SPLITBRAIN_PASSWORD. Exits with 2 if a cluster could not be restored.
     """
     restored = _restore_clusters(forget) if find_spec("fcntl") else []
     found = sys.platform.startswith("linux") and _remove_workspaces()  # nowhere else does a bench start processes
@@ -40,7 +40,7 @@ def _restore_clusters(forget: bool) -> list[bool]:
             click.echo(f"forgot the run {ledger.name}")
         restored.append(done or forget)
     if abandoned() and not all(restored):
-        click.echo("run `splitbrain clean` again when that is corrected, or with --forget if the cluster is gone")
+        click.echo("fix this and run `splitbrain clean` again, or pass --forget if the cluster no longer exists")
     return restored
 
 
@@ -49,5 +49,5 @@ def _remove_workspaces() -> bool:
 
     removed = clean()
     if removed.workspaces:
-        click.echo(f"ended {removed.processes} processes, removed {removed.workspaces} workspaces")
+        click.echo(f"stopped {removed.processes} processes, removed {removed.workspaces} workspaces")
     return bool(removed.workspaces)

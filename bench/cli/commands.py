@@ -18,36 +18,36 @@ from .project_defaults import defaults_for
 
 COMMANDS: Final = {
     "demo": "Find a planted bug, then test the same cluster without it.",
-    "new": "Write a small project, as a start for a server of your own.",
-    "run": "Run a system under faults, and judge what its clients saw.",
-    "probe": "Judge a cluster that already runs while a command of yours disturbs it.",
-    "campaign": "Run many tests on all cores, and sort their failures by cause.",
-    "explore": "Try all orders of messages, timers and restarts, and show a shortest failing trace.",
-    "check": "Judge recorded histories.",
+    "new": "Create an example project to adapt to your own system.",
+    "run": "Run a system under faults and check its history.",
+    "probe": "Check a running cluster while your own command disrupts it.",
+    "campaign": "Run many seeds on all cores and group the failures.",
+    "explore": "Model-check the interleavings of messages, timers and restarts.",
+    "check": "Check recorded histories.",
     "explain": "Explain why a run failed.",
-    "show": "Open the report of a run in a browser.",
-    "serve": "Show the runs of a directory in a browser.",
-    "replay": "Run a recorded test again, and compare the two runs.",
-    "shrink": "Find the fewest faults and operations that still fail.",
-    "lab": "Start, check and grade the labs of a course on distributed systems.",
-    "versions": "Repeat a finding with several versions of a server, and compare how often each shows it.",
-    "maelstrom-node": "Serve as a node of Maelstrom: one of the bundled systems behind its protocol.",
+    "show": "Open a run's report in a browser.",
+    "serve": "Browse saved runs and campaigns in a web interface.",
+    "replay": "Reproduce a saved run and compare it with the original.",
+    "shrink": "Minimize the faults and operations of a failed run.",
+    "lab": "Start, check and grade distributed systems labs.",
+    "versions": "Compare how often a failure occurs across server versions.",
+    "maelstrom-node": "Run a bundled system as a Maelstrom node.",
     "skill": "Write a short guide for coding agents.",
-    "clean": "Undo the faults and remove the processes and data that killed runs have left behind.",
-    "list": "List systems, workloads, faults, models, or the kept runs.",
+    "clean": "Remove the faults, processes and data left behind by killed runs.",
+    "list": "List systems, workloads, faults, models or saved runs.",
 }
 
 SECTIONS: Final = {
     "Start here": ("demo", "new", "list"),
     "Test a system": ("run", "campaign", "check"),
-    "Look into a failure": ("show", "explain", "replay", "shrink", "serve"),
+    "Inspect a failure": ("show", "explain", "replay", "shrink", "serve"),
 }
 """The headings of the help. The remaining commands are only named."""
 
 EXAMPLES: Final = (
     "splitbrain demo",
     "splitbrain run my_server.py --until-failure",
-    "splitbrain run compose.yaml --world simulated --until-failure",
+    "splitbrain run compose.yaml --mode simulated --until-failure",
     "splitbrain check history.edn",
 )
 
@@ -94,12 +94,12 @@ def _load(name: str) -> click.Command:
 @click.group(
     cls=LazyGroup,
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
-    epilog="Exit codes: 0 valid; 1 invalid or crashed; 2 unknown, vacuous, inert or interrupted; "
-    "254 bad arguments or input, or a system that does not start; 255 an error of Splitbrain's own.",
+    epilog="Exit codes: 0 valid; 1 invalid or crashed; 2 inconclusive or interrupted; 254 bad arguments or input, "
+    "or the system failed to start; 255 internal error.",
 )
 @click.version_option(__version__, "-V", "--version", message="splitbrain %(version)s")
 def cli() -> None:
-    """Test distributed systems: inject faults, record what clients saw, and judge whether it was allowed."""
+    """Test distributed systems: inject faults, record the client history, and check it for violations."""
 
 
 def dispatch(arguments: Sequence[str]) -> int:

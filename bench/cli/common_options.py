@@ -26,7 +26,7 @@ def runs_dir(command: F) -> F:
         default=Path("runs"),
         show_default=True,
         callback=_ignored_if_new,
-        help="Directory in which runs are kept.",
+        help="Directory for saved runs.",
     )(command)
 
 
@@ -53,15 +53,13 @@ def budget(command: F) -> F:
         length(
             "--check-time",
             default=f"{SECONDS:g}s",
-            help="Maximum time for judging the history; a check that takes longer ends as unknown.",
+            help="Time limit for checking the history. If it is exceeded, the verdict is inconclusive.",
         ),
-        size(
-            "--memory", default=f"{BYTES // 1024**3}G", help="Maximum memory for the states that the checker explores."
-        ),
+        size("--memory", default=f"{BYTES // 1024**3}G", help="Memory limit for the checker's search."),
         number(
             "--max-states",
             default=CONFIGURATIONS,
-            help="Maximum number of states that the checker explores for each key.",
+            help="Maximum number of states that the checker explores per key.",
         ),
     )
     decorated: Any = combined
@@ -78,7 +76,7 @@ def shrinking(command: F, default: str = "10s") -> F:
         default=True,
         envvar="SPLITBRAIN_SHRINK",
         show_envvar=True,
-        help="Shrink a failing simulated run before explaining it, which is the default.",
+        help="Shrink a failed simulated run before explaining it (on by default).",
     )
     @length("--shrink-time", default=default, may_be_zero=True, help="Maximum CPU time for shrinking one run.")
     @wraps(command)
@@ -116,18 +114,12 @@ def hosts(command: F) -> F:
             metavar="USER@HOST:PORT",
             help="Host to run servers on, or its alias in ~/.ssh/config; repeatable.",
         ),
+        click.option("--hosts", type=click.Path(path_type=Path), metavar="FILE", help="File with one host per line."),
+        click.option("--known-hosts", metavar="FILE", help="SSH known hosts file. [default: ~/.ssh/known_hosts]"),
         click.option(
-            "--hosts", type=click.Path(path_type=Path), metavar="FILE", help="File that lists the hosts, one a line."
+            "--host-key-check/--no-host-key-check", default=True, help="Reject hosts with an unknown SSH host key."
         ),
-        click.option(
-            "--known-hosts", metavar="FILE", help="File with the SSH keys of the hosts. [default: ~/.ssh/known_hosts]"
-        ),
-        click.option(
-            "--host-key-check/--no-host-key-check", default=True, help="Refuse hosts whose SSH key is not known."
-        ),
-        click.option(
-            "--identity", metavar="FILE", help="File with your private SSH key. [default: ssh-agent's, ~/.ssh/id_*]"
-        ),
+        click.option("--identity", metavar="FILE", help="SSH private key file. [default: ssh-agent, ~/.ssh/id_*]"),
         click.option(
             "--remote-python",
             metavar="PATH",

@@ -41,8 +41,8 @@ CAMPAIGN: Final = "demo"
 SHRINK_SECONDS: Final = 60.0
 
 INTRODUCTION: Final = (
-    "Three Raft servers have a planted bug: a leader answers reads without checking that it still leads.",
-    "Clients read and write at random while the leader is cut off from the other servers.",
+    "Three Raft servers have a planted bug: the leader serves reads without confirming its leadership.",
+    "Clients read and write at random while the leader is partitioned from the other servers.",
     "",
 )
 
@@ -50,10 +50,10 @@ INTRODUCTION: Final = (
 @click.command()
 @runs_dir
 def command(runs_dir: Path) -> int:
-    """Watch Splitbrain find a split brain, and not find one where there is none.
+    """Find a planted split-brain bug, then test the same cluster without it.
 
-    A Raft cluster with a planted bug runs in the simulator while its leader is cut off. Then the same test runs
-    without the bug. Afterwards, `splitbrain explain` shows the events of the failure.
+    A Raft cluster runs in the simulator while its leader is partitioned, first with the bug and then without.
+    Afterward, `splitbrain explain` shows the trace of the failure.
     """
     show([*map(Line, INTRODUCTION)])
     where = runs_dir / CAMPAIGN / "with-bug"
@@ -65,7 +65,7 @@ def command(runs_dir: Path) -> int:
     if broken.record.grade != "invalid" or not any(verdict.evidence for verdict in broken.verdicts):
         return _disappointed(f"the planted bug was not found with seed {DEMO.seed}")
     correct = run(replace(DEMO, bug=None), runs_dir / CAMPAIGN / "without-bug")
-    show([Line(""), Line("The same test, seed and plan of faults, with the bug taken out:"), headline(correct.record)])
+    show([Line(""), Line("The same seed and fault schedule, without the bug:"), headline(correct.record)])
     if correct.record.grade != "valid":
         return _disappointed(f"the correct system is {correct.record.grade} with seed {DEMO.seed}")
     return VALID

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import budget_of
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
+from splitbrain.reports.names import verdict_name
 from splitbrain.reports.record import EXACT_REPLAY, NO_PROMISE, RunRecord
 from splitbrain.reports.summary import (
     Line,
@@ -92,12 +93,11 @@ def command(
     shrink_seconds: float,
     runs_dir: Path,
 ) -> Output:
-    """Explain why RUN failed: the violation, the faults that it needs, and the events with their state changes.
+    """Explain why RUN failed: the violation, the required faults, and the key events with their state changes.
 
-    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure.
-    The stored run is printed at once. A simulated
-    run that has not had this --shrink-time yet is then shrunk, and the smaller run is explained too. The
-    exit code is that of the run.
+    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure. The saved run
+    is printed immediately. If it is simulated and not yet fully shrunk, it is then shrunk within --shrink-time and
+    explained again. Exits with the run's exit code.
     """
     if since is not None and until is not None and since > until:
         raise UsageError("--since is later than --until: swap them")
@@ -172,7 +172,7 @@ def _results(path: Path, test: Test) -> Results:
     results = read_results(path)
     if results is None:
         raise RunDirectoryError(
-            f"{path / RESULTS}: missing or damaged: judge the history with `{replay_command(path, 'check')}`"
+            f"{path / RESULTS}: missing or damaged: check the history with `{replay_command(path, 'check')}`"
         )
     if results.format > 1:
         return results
@@ -180,7 +180,7 @@ def _results(path: Path, test: Test) -> Results:
     try:
         checkers = catalogue.workload(test.workload).checkers if ":" in test.system else resolve(test)[1].checkers
     except SplitbrainError as error:
-        click.echo(printable(f"note: the evidence is shown only in the report: {error}"), err=True)
+        click.echo(printable(f"note: the counterexample is shown only in the report: {error}"), err=True)
         return replace(results_of(results.record, history, []), cause="")
     *_, judged = judging(history, checkers, budget_of(None), requested=True)
     return results_of(results.record, history, judged.verdicts)
@@ -220,7 +220,7 @@ def _is_reproduced(result: RunResult, stored: Results) -> bool:
 
 def _how_it_differs(path: Path, repeat: RunResult) -> str:
     recorded, current = recorded_here(path).provenance, provenance_of(repeat.test)
-    what = f"a repeat gives another run, which is {repeat.record.grade}."
+    what = f"a rerun behaved differently (verdict: {verdict_name(repeat.record.grade)})."
     causes = [*differences(recorded, current), *host_changes(recorded, current)]
     where = divergence(Observed.stored(path), Observed(repeat.history.operations), causes)
     return " ".join((what, *where, f"`{replay_command(path)}` shows more."))

@@ -45,12 +45,12 @@ def search_options(command: F) -> F:
         return click.option(name, type=click.IntRange(0, LARGEST), metavar="N", help=help)
 
     options: list[Callable[[F], F]] = [
-        bound("--operations", "Bound: operations that clients invoke. [default: 1]"),
-        bound("--timers", "Bound: timers that fire. [default: 1]"),
-        bound("--kills", "Bound: servers that are killed and restart. [default: 0]"),
-        click.option("--duplicates", metavar="N|any", help="Bound: messages that arrive again. [default: 0]"),
-        bound("--waits", "Bound: times that all clocks advance by --wait. [default: 0]"),
-        length("--wait", default="100ms", help="Length of a wait."),
+        bound("--operations", "Maximum number of client operations. [default: 1]"),
+        bound("--timers", "Maximum number of timer firings. [default: 1]"),
+        bound("--kills", "Maximum number of server restarts. [default: 0]"),
+        click.option("--duplicates", metavar="N|any", help="Maximum number of duplicated messages. [default: 0]"),
+        bound("--waits", "Maximum number of times that all clocks advance by --wait. [default: 0]"),
+        length("--wait", default="100ms", help="Duration of each wait."),
         click.option(
             "--fail-on",
             "goals",
@@ -64,30 +64,31 @@ def search_options(command: F) -> F:
             "--first",
             multiple=True,
             metavar="GOAL",
-            help="Staged goal to reach first: a role such as leader, answered=N, or module:function; repeatable.",
+            help="Intermediate state to reach first: a role such as leader, answered=N, or module:function; "
+            "repeatable.",
         ),
         click.option(
             "--only",
             metavar="NAMES",
             multiple=True,
-            help="Kinds of operations to invoke, as in read,write. [default: all]",
+            help="Operation types to invoke, as in read,write. [default: all]",
         ),
         click.option(
             "--search",
             type=click.Choice(["breadth", "walks", "both"]),
             help="Breadth first, random walks, or both. [default: breadth if a bound is given, else both]",
         ),
-        number("--servers", help="Number of servers. [default: at most 3; in some walks the system's number]"),
-        number("--clients", help="Number of clients. [default: 3, but no more than operations]"),
+        number("--servers", help="Number of servers. [default: at most 3; some random walks use the system's default]"),
+        number("--clients", help="Number of clients. [default: 3, or --operations if lower]"),
         number("--keys", default=1, help="Number of keys."),
-        length("--for", default="60s", help="Maximum CPU time of the search."),
-        size("--memory", default="4G", help="Maximum memory for the states."),
-        number("--seed", low=0, default=0, help="Seed of the walks and of the operations' arguments."),
+        length("--for", default="60s", help="CPU time limit for the search."),
+        size("--memory", default="4G", help="Memory limit for the search."),
+        number("--seed", low=0, default=0, help="Seed for random walks and operation arguments."),
         click.option(
             "--emit-test",
             type=click.Path(dir_okay=False, path_type=Path),
             metavar="FILE",
-            help="Write a test for pytest that follows the failing trace, and passes once the bug is fixed.",
+            help="Write a pytest regression test that replays the failing trace.",
         ),
         runs_dir,
     ]
@@ -104,19 +105,22 @@ def search_options(command: F) -> F:
     ),
 )
 @click.argument("system", shell_complete=completion.systems)
-@click.option("--bug", metavar="NAME", help="Plant a bug of `splitbrain list bugs`.", shell_complete=completion.bugs)
+@click.option(
+    "--bug", metavar="NAME", help="Enable a planted bug (see `splitbrain list bugs`).", shell_complete=completion.bugs
+)
 @click.option(
     "--workload",
     metavar="NAME",
-    help="Operations that clients request. [default: the system's first]",
+    help="Client workload. [default: set by the system]",
     shell_complete=completion.workloads,
 )
 @search_options
 def command(system: str, bug: str | None, workload: str | None, **options: Any) -> int:
-    """Try the orders of messages, timers and restarts of SYSTEM, and show a shortest trace that fails.
+    """Model-check the interleavings of messages, timers and restarts in SYSTEM, and show a shortest failing trace.
 
-    With a bound, all traces within the bounds are checked. Without, the bounds grow for a while, and random walks
-    follow. Exit codes: 0 exhausted, 1 found, 2 vacuous, out of time or out of memory.
+    If you pass a bound such as --operations, every trace within the bounds is checked. Otherwise the bounds increase
+    step by step, followed by random walks. Exit codes: 0 no violation within the bounds; 1 violation found; 2
+    inconclusive (nothing tested, out of time or out of memory).
     """
     return explore_and_show(
         Test(system=catalogue.canonical(system), bug=bug, workload=workload, seed=options["seed"]), options
@@ -127,7 +131,7 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
     """Explore a test as the options of `search_options` demand, show the result, and return the exit code."""
     file, runs = options["emit_test"], options["runs_dir"]
     if file is not None and (file.exists() or not file.parent.is_dir()):
-        raise UsageError(f"--emit-test {file}: choose a new file in a folder that exists")
+        raise UsageError(f"--emit-test {file}: choose a new file in an existing directory")
     problem, plan = _planned(usual, options)
     with reporter(f"exploring {catalogue.system(usual.system).name}") as progress:
         progress(Progress("searching", 0, 0))
@@ -142,7 +146,7 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
     result = run_and_show(test, where, "running the trace", budget=Budget(), recording=recording)
     link_latest(runs, result.directory)
     if not result.found_by:
-        show([Line("The run of the trace did not confirm the violation.", "unsure")])
+        show([Line("Replaying the trace did not confirm the violation.", "unsure")])
         return NOT_A_PASS
     if file is not None:
         output_file.write(file, [emitted(result).encode()])
@@ -177,5 +181,5 @@ def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Strategy]:
 
 def _duplicates(text: str) -> int | None:
     if text != "any" and not (text.isdecimal() and int(text) <= LARGEST):
-        raise UsageError(f"--duplicates is {text!r}: give a number up to {LARGEST:,}, or any")
+        raise UsageError(f"--duplicates is {text!r}: expected a number up to {LARGEST:,}, or any")
     return None if text == "any" else int(text)

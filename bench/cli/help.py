@@ -10,7 +10,7 @@ Groups = Mapping[str, str]
 """For each heading, the flags under it, separated by spaces."""
 
 OF_TESTS: Final[Groups] = {
-    "Seeds and many tests": "--seed --seeds --until-failure --for --max-failures --resume --name --keep "
+    "Seeds and parallelism": "--seed --seeds --until-failure --for --max-failures --resume --name --keep "
     "--jobs --cluster --wait-for-workers --keep-bundle --test-time --test-memory",
     "System": "--bug --servers --option --binary --upgrade --include --mode --network --task-order --date",
     "Clients": "--workload --clients --keys --operations --rate --timeout",

@@ -137,12 +137,12 @@ def have_one_client_each(files: Sequence[str]) -> bool:
 def judged_alone(found: Sequence[str]) -> str:
     """The warning about files that are named after clients."""
     what = "if they are parts of one history, pass --join"
-    return f"{found[0]} and {len(found) - 1} more files are named after clients, and were judged alone: {what}"
+    return f"{found[0]} and {len(found) - 1} more files are named after clients, and were checked separately: {what}"
 
 
 def passed_over(others: Sequence[str]) -> str:
     """The warning that a folder has files that hold no history."""
     if len(others) == 1:
-        return f"{others[0]}: passed over, it is in none of the known formats"
+        return f"{others[0]}: skipped, unrecognized format"
     more = "another file" if len(others) == 2 else f"{len(others) - 1} more files"
-    return f"{others[0]} and {more}: passed over, they are in none of the known formats"
+    return f"{others[0]} and {more}: skipped, unrecognized format"

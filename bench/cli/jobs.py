@@ -26,7 +26,7 @@ def jobs_option(formerly: str | None = None) -> Callable[[F], F]:
         "-j",
         "--jobs",
         envvar="SPLITBRAIN_JOBS",
-        help="Maximum number of runs at the same time. [default: one for each core]",
+        help="Maximum number of parallel runs. [default: one per core]",
         **shared,
     )
     if formerly is None:

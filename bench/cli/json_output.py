@@ -42,7 +42,7 @@ Output = tuple[int, Callable[[], Document]]
 def json_option(command: Callable[..., Output]) -> Callable[..., int]:
     """Adds `--json` to a command: standard output then has the command's document, and nothing else."""
 
-    @click.option("--json", "as_data", is_flag=True, help="Print one JSON object in place of text.")
+    @click.option("--json", "as_data", is_flag=True, help="Print one JSON object instead of text.")
     @wraps(command)
     def chosen(as_data: bool, **options: Any) -> int:
         if not as_data:

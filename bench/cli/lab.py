@@ -35,23 +35,23 @@ from .terminal import announce, show
 FOLDER: Final = click.Path(exists=True, file_okay=False, path_type=Path)
 NEW_FOLDER: Final = click.Path(file_okay=False, path_type=Path)
 FILE: Final = click.Path(exists=True, dir_okay=False, path_type=Path)
-SECRET: Final = "Python file with the seeds and cases that students do not see."
+SECRET: Final = "Python file with hidden seeds and test cases."
 
-own_lab = click.option("--lab", "own", type=FOLDER, help="Folder of a teacher's own lab.")
+own_lab = click.option("--lab", "own", type=FOLDER, help="Directory of a custom lab.")
 
 
 @click.group(epilog=f"Labs: {', '.join(LABS)}.")
 def command() -> None:
-    """Start, check and grade the labs of a course on distributed systems."""
+    """Start, check and grade distributed systems labs."""
 
 
 @command.command(epilog=f"Labs: {', '.join(LABS)}.")
 @click.argument("lab")
 @click.argument("folder", type=NEW_FOLDER)
 def start(lab: str, folder: Path) -> None:
-    """Write the handout and the skeleton of LAB to FOLDER.
+    """Write the handout and starter code for LAB to FOLDER.
 
-    LAB is the name of a bundled lab, or the folder of a teacher's own lab.
+    LAB is the name of a bundled lab, or the directory of a custom lab.
     """
     name = lab.replace("-", "_")
     found = catalogue.from_folder(Path(lab)) if name not in LABS and os.path.isdir(lab) else catalogue.bundled(name)
@@ -63,9 +63,11 @@ def start(lab: str, folder: Path) -> None:
 @command.command()
 @click.argument("folder", type=FOLDER)
 @click.option("--case", "chosen", multiple=True, metavar="N|NAME", help="Run only this case; repeatable.")
-@number("--seed", low=0, help="First seed to use in place of the public seeds.")
+@number("--seed", low=0, help="First seed to use instead of the public seeds.")
 @number("--seeds", help="Number of seeds, from --seed or from 1.")
-@click.option("--trusted", is_flag=True, help="Make the same runs faster, without the sandbox. Only for your own code.")
+@click.option(
+    "--trusted", is_flag=True, help="Skip the sandbox for faster runs with the same results. Use only on your own code."
+)
 @click.option("--secret", type=FILE, help=SECRET)
 @own_lab
 @jobs_option(formerly="--workers")
@@ -80,7 +82,7 @@ def check(
     own: Path | None,
     runs_dir: Path,
 ) -> int:
-    """Run the cases on the solution in FOLDER, and show the points."""
+    """Run the test cases against the solution in FOLDER and show the score."""
     lab = catalogue.from_folder(own) if own else None
     exam = replace(read_secret(secret, lab) if secret else Exam(handouts.lab_of(folder, lab)), trusted=trusted)
     read_sources(folder, exam.lab.given)
@@ -90,7 +92,7 @@ def check(
     numbers = {name: number for number, each in enumerate(exam.cases, 1) for name in (str(number), each.name)}
     if unknown := [name for name in chosen if name not in numbers]:
         raise UsageError(
-            f"{exam.lab.name} has no case {unknown[0]}: give a name or a number from 1 to {len(exam.cases)}"
+            f"{exam.lab.name} has no case {unknown[0]}: pass a name or a number from 1 to {len(exam.cases)}"
         )
     wanted = sorted({numbers[name] for name in chosen or numbers})
     with Workers(min(jobs(), len(wanted) * len(exam.seeds))) as pool:
@@ -129,7 +131,7 @@ def search(folder: Path, own: Path | None, **options: Any) -> int:
 @click.argument("handed_in", metavar="SUBMISSIONS", type=click.Path(exists=True, path_type=Path))
 @click.option("--secret", type=FILE, required=True, help=SECRET)
 @click.option("--out", type=NEW_FOLDER, default=Path("grades"), show_default=True, help="Folder for the results.")
-@click.option("--one", is_flag=True, help="Take SUBMISSIONS as one submission, whatever it holds.")
+@click.option("--one", is_flag=True, help="Treat SUBMISSIONS as a single submission.")
 @own_lab
 @jobs_option(formerly="--workers")
 def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None) -> None:
@@ -225,13 +227,15 @@ def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
     known = {os.path.realpath(path): what for path, what in others.items()}
     entries = []
     for entry in sorted(folder.iterdir()):
-        what = "left by a program" if entry.name in submissions.LITTER else known.get(os.path.realpath(entry))
+        what = (
+            "a generated file or directory" if entry.name in submissions.LITTER else known.get(os.path.realpath(entry))
+        )
         if what:
             show([Line(f"warning: {submissions.name_of(entry)} is not graded: it is {what}", "unsure")])
         else:
             entries.append(entry)
     if not entries:
-        raise UsageError(f"{folder} holds no submission: put a folder or a zip file for each student there")
+        raise UsageError(f"{folder} contains no submission: put a folder or a zip file for each student there")
     return entries
 
 
@@ -243,12 +247,12 @@ def _ungraded(entry: Path, lab: str, others: Collection[Path]) -> list[str]:
 
 
 def _may_be_a_class(entry: Path, ungraded: Sequence[str]) -> str:
-    advice = "give a folder with an entry for each student" if entry.is_dir() else "unpack it, and grade the folder"
+    advice = "pass a folder with one entry per student" if entry.is_dir() else "unpack it, and grade the folder"
     if os.path.lexists(entry / submissions.SOLUTION):
         advice = f"rename {submissions.SOLUTION} after its student"
     return (
-        f"{entry} may hold the work of several students, and {', '.join(ungraded)} would not be graded: {advice}; "
-        f"if it is one submission, grade it with --one"
+        f"{entry} may contain the work of several students, and {', '.join(ungraded)} would not be graded: {advice}; "
+        "if it is one submission, grade it with --one"
     )
 
 
@@ -261,7 +265,7 @@ def _begin(pool: Workers, exam: Exam, entry: Path, out: Path) -> Callable[[], Gr
     except UsageError as error:
         return partial(grading.refused, exam, name, encodable(str(error)))
     if exam.secret and exam.secret.resolve().parent == folder.resolve():
-        raise UsageError(f"{exam.secret} lies in a submission, which could import it: move it")
+        raise UsageError(f"{exam.secret} is inside a submission, which could import it: move it")
     numbers = range(1, len(exam.cases) + 1)
     waits = pool.begin([partial(grading.mark_with_page, exam, number, folder, out) for number in numbers])
     return lambda: grading.grade(name, (wait() for wait in waits))

@@ -15,6 +15,7 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.selection import KINDS as KINDS_OF_FAULTS
 from splitbrain.nemesis.selection import PATTERNS
+from splitbrain.reports.names import verdict_name
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import printable
 from splitbrain.systems.external.catalogue import DATABASES, missing_driver
@@ -35,10 +36,10 @@ NARROWEST = 40
 """The fewest characters in a line of a table's last column."""
 
 ORIGINS = {
-    "teaching": "Bundled systems (written for Splitbrain, with planted bugs; they run in the simulator)",
-    "database": "Real databases (they run as processes, and must be installed)",
-    "maelstrom": "Your own programs for Maelstrom",
-    "installed": "Systems of installed packages",
+    "teaching": "Bundled systems (with optional planted bugs; simulated by default)",
+    "database": "Real databases (must be installed separately)",
+    "maelstrom": "Your own Maelstrom programs",
+    "installed": "Systems from installed packages",
 }
 
 
@@ -56,15 +57,15 @@ ORIGINS = {
 @runs_dir
 @json_option
 def command(kind: str, system: str | None, runs_dir: Path) -> Output:
-    """List the names that other commands take. Runs are listed with failures first, and the newest first.
+    """List systems, options, workloads, faults, models, levels, checkers, bugs or saved runs.
 
-    With a SYSTEM, only its bugs, workloads or options are listed. The options include the settings for a cluster of
-    it that already runs.
+    Without arguments, prints an overview. Pass SYSTEM to list only its bugs, workloads or options; the options include
+    the settings for connecting to a running cluster. Runs are sorted with failures first, then newest first.
     """
     if system is None and kind == "options":
-        raise UsageError("options belong to a system: name it, as in: splitbrain list options etcd")
+        raise UsageError("listing options requires a system, as in: splitbrain list options etcd")
     if system is not None and kind not in ("options", "bugs", "workloads"):
-        raise UsageError(f"{kind} are not listed by system: leave out {system}, or list its bugs, workloads or options")
+        raise UsageError(f"{kind} are not listed by system: omit {system}, or list its bugs, workloads or options")
     if kind == "options":
         items = options(str(system))
     elif kind == "bugs":
@@ -154,14 +155,14 @@ def workloads(chosen: Iterable[str] = catalogue.WORKLOADS) -> Iterable[Sequence[
 
 def faults() -> list[Document]:
     """Show the kinds of faults, then all other names, and return them as items."""
-    show([Line("Kinds of faults (--faults kill,partition)", "strong")])
+    show([Line("Fault types (--faults kill,partition)", "strong")])
     items = shown(KINDS_OF_FAULTS.items())
     others: dict[str, str] = {
-        "swarm": "the default: each run draws some of the faults that the system promises to survive",
+        "swarm": "the default: each run injects a random subset of the faults in the system's fault model",
         **{str(family): about.does for family, about in FAMILIES.items() if family not in KINDS_OF_FAULTS},
         **PATTERNS,
     }
-    show([Line(""), Line("Further names, for exact choices and for plans", "strong")])
+    show([Line(""), Line("Specific faults and patterns, for --faults and fault schedules", "strong")])
     return items + shown(others.items())
 
 
@@ -191,8 +192,8 @@ def checkers() -> Iterable[Sequence[str]]:
         yield f"linearizable/{name}", f"operations {', '.join(sorted(kind.make().functions))} (check --model {name})"
     for name, found in CHECKERS.items():
         yield name, f"{found.finds} (check --model {name})"
-    yield "stats", "counts by f and outcome; a run in which nothing was ok is vacuous"
-    yield "echo", "every answer equals its request (workload ping)"
+    yield "stats", "counts operations by type and outcome; a run without a successful operation is inconclusive"
+    yield "echo", "every response equals its request (workload ping)"
 
 
 def runs(directory: Path) -> list[Document]:
@@ -201,7 +202,7 @@ def runs(directory: Path) -> list[Document]:
     if found:
         echo(list(map(_row, found)))
     else:
-        click.echo(f"no run is kept in {directory}", err=True)
+        click.echo(f"no saved runs in {directory}", err=True)
     return [
         {
             "run": shown_path(run.directory),
@@ -219,7 +220,7 @@ def runs(directory: Path) -> list[Document]:
 
 def _row(run: KeptRun) -> Sequence[str]:
     when = datetime.fromtimestamp(run.ended).strftime("%Y-%m-%d %H:%M")
-    return shown_path(run.directory), when, run.grade, f"{run.name}, seed {run.seed}: {run.sentence}"
+    return shown_path(run.directory), when, verdict_name(run.grade), f"{run.name}, seed {run.seed}: {run.sentence}"
 
 
 def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:

@@ -42,7 +42,7 @@ KINDS: Final = {
         ),
     ),
     "server": ProjectKind(
-        "a server with three replicas, and a client that asks them",
+        "a three-replica server with a custom adapter",
         (
             "splitbrain run registers.py --time 10s",
             "splitbrain run registers.py --time 10s --workload tickets:workload",
@@ -54,26 +54,26 @@ KINDS: Final = {
         ("cc -g -pthread -o kvd kvd.c", "splitbrain run kv.py --until-failure", "splitbrain explain"),
     ),
     "compose": ProjectKind(
-        "an application in a compose file, with tests in shell",
+        "a Docker Compose application with shell tests",
         (
-            "splitbrain run compose.yaml --world simulated --until-failure",
+            "splitbrain run compose.yaml --mode simulated --until-failure",
             "splitbrain explain",
-            "splitbrain run compose.yaml --world simulated -o REMOVE=after --seeds 10",
+            "splitbrain run compose.yaml --mode simulated -o REMOVE=after --seeds 10",
         ),
     ),
     "maelstrom": ProjectKind(
         "a program that speaks Maelstrom's protocol",
         (
-            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --world simulated',
-            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --world local --time 10s',
+            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --mode simulated',
+            'splitbrain run maelstrom --bin "python3 node.py" --workload g-set --mode real --time 10s',
             PYTEST,
         ),
     ),
     "nodes": ProjectKind(
-        "nodes and clients written for the simulator",
+        "a quorum store on three replicas, written as Python nodes",
         (
             "splitbrain run nodes.py --seeds 20",
-            "splitbrain run nodes.py --world local",
+            "splitbrain run nodes.py --mode real",
             PYTEST,
         ),
     ),
@@ -90,12 +90,12 @@ KINDS: Final = {
     help="; ".join(f"{name}: {kind.about}" for name, kind in KINDS.items()) + ".",
 )
 def command(directory: Path, kind: str) -> int:
-    """Write a small project into DIRECTORY: something to test, its clients, and a test.
+    """Create an example project in DIRECTORY, with a system, its adapter and a test.
 
-    Existing files are never replaced.
+    Existing files are never overwritten.
     """
     if kind not in KINDS:
-        raise UsageError(f"--kind {kind}: there are {', '.join(KINDS)}")
+        raise UsageError(f"--kind {kind}: choose from {', '.join(KINDS)}")
     written = write(kind, directory)
     click.echo(printable(f"Written to {directory}: {', '.join(written)}"))
     click.echo("\nNext:")
@@ -116,7 +116,7 @@ def write(kind: str, directory: Path) -> list[str]:
     contents = {file.relative_to(template).as_posix(): file.read_bytes() for file in files}
     for name in contents:
         if (directory / name).exists():
-            raise UsageError(f"{directory / name} exists already, and stays as it is: choose another directory")
+            raise UsageError(f"{directory / name} already exists: choose a different directory")
     written: list[Path] = []
     try:
         for name, content in contents.items():

@@ -16,7 +16,9 @@ def duration(text: str) -> int:
     """Nanoseconds of a positive length of time such as `20s`, `500ms` or `1.5m`; a bare number means seconds."""
     length = nanoseconds(text)
     if not length:
-        raise click.BadParameter(f"{text!r} is not a length of time: give a number with {', '.join(UNITS)}, as in 20s")
+        raise click.BadParameter(
+            f"{text!r} is not a duration: expected a number and a unit ({', '.join(UNITS)}), as in 20s"
+        )
     return length
 
 
@@ -48,7 +50,7 @@ def byte_count(text: str) -> int:
     except (ValueError, OverflowError):
         amount = 0
     if not 1 <= amount < 2**63:
-        raise click.BadParameter(f"{text!r} is not an amount of memory: give a number with K, M, G or T, as in 2G")
+        raise click.BadParameter(f"{text!r} is not a memory size: expected a number with K, M, G or T, as in 2G")
     return round(amount)
 
 

@@ -103,12 +103,14 @@ def _value(option: click.Parameter, key: str, value: Any, path: str) -> object:
     """The value as the command line would have it."""
     if isinstance(option, click.Option) and option.is_flag:
         if not isinstance(value, bool):
-            raise UsageError(f"{path}: {key} is {value!r}: give true or false")
+            raise UsageError(f"{path}: {key} is {value!r}: expected true or false")
         return value
     if isinstance(value, Mapping) and option.multiple:
         value = [f"{name}={each}" for name, each in value.items()]
     if isinstance(value, bool | Mapping) or (isinstance(option.type, click.Path) and not isinstance(value, str)):
-        raise UsageError(f"{path}: {key} is {str(value).lower()}: give the value that would follow --{key}, in quotes")
+        raise UsageError(
+            f"{path}: {key} is {str(value).lower()}: expected the value that would follow --{key}, in quotes"
+        )
     words = [str(each) for each in (value if isinstance(value, list) else [value])]
     words = words if option.multiple else [",".join(words)]
     words = [_from_folder(os.path.dirname(path), option, word) for word in words]

@@ -72,7 +72,7 @@ def repeated(test: Test, path: Path, allowance: Allowance, progress: Callable[[P
 
     def show(now: Progress) -> None:
         allowance.watch(now)
-        progress(Progress("repeating the run before shrinking", now.now, now.operations, f"{of_all}Ctrl-C keeps it"))
+        progress(Progress("rerunning before shrinking", now.now, now.operations, f"{of_all}Ctrl-C keeps it"))
 
     recording = Recording(read_plan(path), replay_command(path) if results is None else results.record.command)
     return run(test, progress=show, recording=recording)

@@ -62,17 +62,14 @@ SEARCHED: Final = 1000
 @number(
     "--seed",
     low=0,
-    help="Seed of all random choices. In the simulator the same seed repeats the same run. [default: random; printed]",
+    help="Random seed. In simulated mode, the same seed reproduces the same run. [default: random; printed]",
 )
 @number(
     "--seeds",
-    help="Number of tests to run, with the seeds SEED, SEED + 1, and so on. "
-    f"[default: 1; with --until-failure {SEARCHED}]",
+    help=f"Number of runs, with consecutive seeds starting at --seed. [default: 1; with --until-failure {SEARCHED}]",
 )
-@click.option(
-    "--until-failure", is_flag=True, help="End at the first seed that is invalid or crashes, and show that run."
-)
-@click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML, for a CI server.")
+@click.option("--until-failure", is_flag=True, help="Stop at the first run that is invalid or crashes, and explain it.")
+@click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML.")
 @jobs_option()
 @shrinking
 @run_options
@@ -90,11 +87,11 @@ def command(
     requested: Requested,
     runs_dir: Path,
 ) -> Output:
-    """Run SYSTEM under a workload while faults are injected, and judge what happened.
+    """Run a workload against SYSTEM while injecting faults, and check the history.
 
-    SYSTEM is a name (see `splitbrain list systems`), a Python file, or module:attribute. For a cluster that already
-    runs, it is a compose file or a cluster file (.toml). With --world simulated, the services of a compose file are
-    started in the simulator.
+    SYSTEM is a name (see `splitbrain list systems`), a Python file, or module:attribute. To test a running cluster,
+    pass a compose file or a cluster file (.toml). With --mode simulated, the services of a compose file are started in
+    the simulator.
     """
     test = requested.test(system, draw_seed() if seed is None else seed)
     if catalogue.is_simulated_compose_file(test.system, test.world):

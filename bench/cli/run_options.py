@@ -139,15 +139,17 @@ _FURTHER: Final = (
     click.option(
         "--availability",
         metavar="PART",
-        help="For Maelstrom programs: the part of operations that must succeed, `total` or a number from 0 to 1.",
+        help="For Maelstrom programs: the fraction of operations that must succeed, `total` or a number from 0 to 1.",
     ),
     hosts,
-    click.option("--pcap", is_flag=True, help="Keep all packets between real servers and clients in network.pcap."),
     click.option(
-        "--keep-data", is_flag=True, help="Keep the files that servers had on disk at the end, in data/ of the run."
+        "--pcap", is_flag=True, help="Capture the traffic of external servers and their clients in network.pcap."
     ),
     click.option(
-        "--coverage", is_flag=True, help="List the branches of a simulated system's own code that no run has reached."
+        "--keep-data", is_flag=True, help="Save the servers' final data files under data/ in the run directory."
+    ),
+    click.option(
+        "--coverage", is_flag=True, help="Report the branches in a simulated system's code that no run reached."
     ),
 )
 
@@ -167,5 +169,5 @@ def _pair(text: str, name: str = "") -> tuple[str, str]:
     if not sign and name:
         return name, text
     if not before or not after:
-        raise UsageError(f"{text!r}: give a name and a value, as in name=value")
+        raise UsageError(f"{text!r}: expected name=value")
     return before, after

@@ -9,6 +9,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.reports import digest
 from splitbrain.reports.crash_text import with_fatal_line
 from splitbrain.reports.judged_run import JudgedRun, shrinkage
+from splitbrain.reports.names import verdict_name
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.summary import Line, details, headline
 from splitbrain.support.interrupts import PRESSES
@@ -35,8 +36,8 @@ WARNING_ROWS: Final = 4
 """Warnings get so many rows even beside a long verdict, because they may say that a pass means little."""
 ADVICE: Final = {
     "vacuous": "This run tested too little. Make `--faults none` pass, then try a longer --time or --timeout.",
-    "inert": "This run tested no fault. Try more --operations, a longer --time, a higher --rate, or other --faults.",
-    "unknown": "This run has no verdict. If the check was too hard, try more --keys or fewer --clients.",
+    "inert": "No fault was tested. Try more --operations, a longer --time, a higher --rate, or different --faults.",
+    "unknown": "If the checker reached a limit, try more --keys or fewer --clients.",
 }
 """The next step for the user after a run that neither passed nor failed."""
 
@@ -81,7 +82,7 @@ def run_and_show(
                     verdict = Line(with_fatal_line(verdict.text))
                 announce(verdict.text)
                 spare += rows(verdict)
-        progress.label = label if verbose else f"{label} is {result.record.grade}"
+        progress.label = label if verbose else f"{label} is {verdict_name(result.record.grade)}"
         told.append(result)
 
     with reporter(label) as progress:
@@ -190,7 +191,7 @@ def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
 
 def _losses(result: RunResult) -> list[Line]:
     """The notes that the files of a run are not complete."""
-    cut_short = ("interrupted after the verdict, which holds",) if result.interrupted and result.directory else ()
+    cut_short = ("interrupted; the verdict holds",) if result.interrupted and result.directory else ()
     return [Line(f"note: {text}", "unsure") for text in (*cut_short, *result.unwritten)]
 
 
@@ -201,7 +202,7 @@ def _files(result: RunResult) -> list[Line]:
     history = shown_path(result.directory / HISTORY)
     if result.record.grade == "interrupted":
         command = replay_command(result.directory / HISTORY, "check")
-        return [Line(f"The history so far is kept; check it with: {command}", "strong")]
+        return [Line(f"The partial history is saved; check it with: {command}", "strong")]
     if not (result.directory / REPORT).exists():
         return [Line(f"History: {history}", "dim")]
     beside = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
@@ -224,5 +225,5 @@ def _files(result: RunResult) -> list[Line]:
 def _packet_hints(record: RunRecord) -> list[Line]:
     """The lines that help to read the packets of simulated servers."""
     addresses = dict(record.facts).get("addresses")
-    polls = "This filter hides what servers send to themselves, such as the polls of `role`: ip.src != ip.dst"
+    polls = "To hide each server's traffic to itself, such as `role` polling, use the filter: ip.src != ip.dst"
     return [Line(f"Addresses in the packets: {addresses}", "dim"), Line(polls, "dim")] if addresses else []

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from splitbrain.errors import ContractError
 from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import UNWEIGHED
+from splitbrain.reports.names import verdict_label
 from splitbrain.reports.summary import TONES, Line
 
 from ..campaign.counting.tally import Tally
@@ -27,7 +28,7 @@ from .verbosity import verbosity
 
 LISTED: Final = {True: 8, False: 3}
 """How many seeds that failed (True), and how many others that did not pass, are listed without `-v`."""
-REPEATS: Final = "Repeats now look for the place, and may fail on another key. Ctrl-C keeps the failure."
+REPEATS: Final = "Locating the trigger with reruns, which may fail on a different key. Ctrl-C keeps the failure."
 
 
 class Series:
@@ -136,7 +137,7 @@ def row_lines(row: Row) -> Iterator[Line]:
     if row.grade == NOT_STARTED:
         yield Line(f"{'FAILED':8} seed {row.seed}  it did not start: {row.sentence}", "bad")
         return
-    yield Line(f"{row.grade.upper():8} seed {row.seed}  {row.sentence}", TONES.get(row.grade, "unsure"))
+    yield Line(f"{verdict_label(row.grade):8} seed {row.seed}  {row.sentence}", TONES.get(row.grade, "unsure"))
     yield from (Line(f"  note: {text}", "unsure") for text in row.warnings)
     if not is_certain(row):
         yield Line(f"  note: {UNWEIGHED}", "unsure")

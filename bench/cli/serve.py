@@ -18,7 +18,7 @@ from ..serving.server import RunServer
     default="127.0.0.1",
     show_default=True,
     metavar="ADDRESS",
-    help="Address to listen on. Everybody who can reach it can read the runs.",
+    help="Address to listen on. Anyone who can reach it can read the runs.",
 )
 @click.option(
     "--port",
@@ -29,7 +29,7 @@ from ..serving.server import RunServer
     help="Port to listen on; 0 chooses a free one.",
 )
 def command(runs_dir: Path, host: str, port: int) -> None:
-    """Show the runs in DIRECTORY (by default where runs are kept) in a browser, also while a campaign is running.
+    """Browse the runs in DIRECTORY (by default the runs directory), even while a campaign is running.
 
     A table lists the failure groups of each campaign, with their trend. Runs can be searched, sorted, filtered and
     compared side by side. Ctrl-C stops the server.
@@ -43,7 +43,7 @@ def command(runs_dir: Path, host: str, port: int) -> None:
         if not runs_dir.is_dir():
             click.echo(printable(f"note: {runs_dir} does not exist yet"), err=True)
         if not server.is_private:
-            warning = f"other machines can read {runs_dir}, without a password; leave out --host to prevent this"
+            warning = f"other machines can read {runs_dir} without a password; omit --host to prevent this"
             click.echo(printable(f"warning: {warning}"), err=True)
-        click.echo(printable(f"Serving {runs_dir} at {server.url} (Ctrl-C ends it)"))
+        click.echo(printable(f"Serving {runs_dir} at {server.url} (Ctrl-C to stop)"))
         server.serve_forever()

@@ -12,6 +12,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.store import load, save
 from splitbrain.reports.explain import explain
 from splitbrain.reports.judged_run import shrinkage
+from splitbrain.reports.names import verdict_name
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import counted
 from splitbrain.support import output_file
@@ -60,7 +61,7 @@ CAMPAIGN = "shrunk"
     "--emit-test",
     type=click.Path(dir_okay=False, path_type=Path),
     metavar="FILE",
-    help="Write a test for pytest that fails in the same way, and passes once the bug is fixed.",
+    help="Write a pytest regression test that fails until the bug is fixed.",
 )
 @jobs_option()
 @budget
@@ -68,27 +69,27 @@ CAMPAIGN = "shrunk"
 @verbosity_options
 @json_option
 def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget: Budget) -> Output:
-    """Find the fewest faults and operations with which RUN still fails for the same cause.
+    """Minimize the faults and operations of RUN while preserving its failure.
 
-    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure.
-    The smallest run is kept in a run directory
-    of its own. Ctrl-C ends the search, and keeps the smallest run so far, from which the next `shrink` goes on.
-    A run in real time cannot be repeated, so its
-    history is reduced to the operations that prove the violation.
+    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure. The minimized
+    run is saved in its own directory. Ctrl-C saves the smallest run so far, and the next `shrink` continues from it. A
+    real-time run cannot be reproduced, so its history is reduced to a counterexample instead.
     """
     path = choose_run(recorded, runs_dir)
     test = recorded_here(path).test
     if emit_test is not None and emit_test.exists():
-        raise UsageError(f"{emit_test} exists already, and stays as it is: choose another name")
+        raise UsageError(f"{emit_test} already exists: choose a different name")
     if not kind_of_test(test).repeatable:
         if emit_test is not None:
-            raise UsageError(f"--emit-test: {shown_path(path)} was a run in real time, which no test can repeat")
+            raise UsageError(f"--emit-test: {shown_path(path)} ran in real time, so a test cannot reproduce it")
         return _history(path, test, runs_dir, budget)
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         investigation = Investigation(progress=progress)
         before = repeated(test, path, investigation.allowance, progress)
         if not before.found_by and not before.was_stopped:
-            raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
+            raise UsageError(
+                f"{shown_path(path)} does not fail with this code: it is {verdict_name(before.record.grade)}"
+            )
         keep_failing(lambda: before.found_by)
         if before.was_stopped:
             raise KeyboardInterrupt
@@ -105,11 +106,11 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         result = _stored(shrinking, where)
     else:
         again = shrinking.recording(where, minimal=shrunk.minimal)
-        label = "the repeat of the smallest run (Ctrl-C keeps that run)"
+        label = "rerunning the smallest run (Ctrl-C keeps it)"
         rerun = partial(run_and_show, shrinking.smallest.test, where, label, budget=budget, recording=again, spare=2)
         saved = investigation.save(shrinking.smallest, rerun)
         if isinstance(saved, NotSaved):
-            show([Line("That repeat did not end as before. The smallest run that has failed:")])
+            show([Line("The rerun had a different result. The smallest run that failed:")])
             saved = _stored(shrinking, where)
         result = saved
     original = shrinking.checkpoint.original or before.test
@@ -154,12 +155,12 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     history = load(path / HISTORY)
     _, workload = resolve(test)
     with reporter(f"shrinking the history of {test.system}") as progress:
-        progress(Progress("judging", 0, len(history)))
+        progress(Progress("checking", 0, len(history)))
         *_, judged = judging(history, workload.checkers, budget, requested=True)
     small = smallest(judged.verdicts)
     if small is None:
         found = "; ".join(verdict.reason for verdict in judged.verdicts)
-        raise UsageError(f"{shown_path(path)}: no few operations prove a violation by themselves: {found}")
+        raise UsageError(f"{shown_path(path)}: the history has no small counterexample: {found}")
     where = runs / CAMPAIGN / f"{path.resolve().name}.jsonl"
     try:
         where.parent.mkdir(parents=True, exist_ok=True)
@@ -167,7 +168,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
         raise UsageError(f"{where.parent}: cannot be written: {error.strerror}") from None
     save(small, where)
     show([Line(line) for verdict in judged.verdicts for line in explain(verdict, history)])
-    what = f"{len(history):,} operations became {len(small):,}. The run was in real time, and was not repeated."
+    what = f"Reduced the history from {len(history):,} to {len(small):,} operations. Real-time runs are not rerun."
     show([Line(""), Line(what, "strong", verdict=True), Line(f"History: {shown_path(where)}", "dim")])
     files = {"recorded": shown_path(path), "history": shown_path(where)}
     grade = {"grade": "invalid", "verdict": "invalid"}

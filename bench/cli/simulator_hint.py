@@ -26,5 +26,5 @@ def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
     with suppress(SplitbrainError):
         prepare(simulated, None, pcap=False, keep_data=False)
         if (words := command(simulated)).startswith("splitbrain run"):  # not a line of Python
-            return [Line(f"For a failure that replays and shrinks: {words} --until-failure", "dim")]
+            return [Line(f"To find a failure that replays and shrinks: {words} --until-failure", "dim")]
     return []

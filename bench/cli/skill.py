@@ -29,7 +29,9 @@ def command(directory: Path | None) -> None:
     path = directory / GUIDE.name
     with explained(path):
         if path.exists() and path.read_bytes() != text:
-            raise UsageError(f"{path} exists already with other content: remove it, or choose another directory")
+            raise UsageError(
+                f"{path} already exists with different content: remove it, or choose a different directory"
+            )
         directory.mkdir(parents=True, exist_ok=True)
         output_file.write(path, [text])
     click.echo(printable(f"Guide: {path}"))

@@ -38,10 +38,12 @@ def replay_until(recorded: Path, test: Test, time: int, beside: Path, label: str
 
 
 def _lines(snapshot: Snapshot, folder: Path, asked: int, *, is_same: bool) -> Iterator[Line]:
-    why = ", when the servers were ready after the heal" * (snapshot.time > asked)
+    why = ", when the servers had recovered from the faults" * (snapshot.time > asked)
     yield Line(f"Stopped at {TimeFormat(digits=4).at(snapshot.time)}{why}.", "strong", verdict=True)
     if not is_same:
-        yield Line("warning: the answers so far differ from the recorded ones; replay it all to see why", "unsure")
+        yield Line(
+            "warning: the responses so far differ from the recorded ones; replay without --stop-at to see why", "unsure"
+        )
     yield from (Line(f"warning: {text}", "unsure") for text in snapshot.warnings)
     if snapshot.down:
         yield Line(f"Down at that time: {' '.join(snapshot.down)}")

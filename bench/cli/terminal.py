@@ -137,8 +137,8 @@ class Reporter:
     def _words(self, progress: "Progress") -> str:
         if progress.phase in RUNNING:
             return (
-                f"{counted(progress.operations, 'operation')}, {progress.phase} phase, "
-                f"{progress.now / SECOND:.1f} s of the system's time"
+                f"{counted(progress.operations, 'operation')}, {progress.phase} phase, {progress.now / SECOND:.1f} s "
+                "into the run"
             )
         of = f", {counted(progress.operations, 'operation')}" if progress.operations else ""
         waits = f" ({progress.waits})" if progress.waits else ""

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import ContractError, UsageError
+from splitbrain.reports.names import verdict_name
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import printable
 from splitbrain.systems.database import programs_of
@@ -46,15 +47,15 @@ CAMPAIGN = "versions"
     help="A version to try, as in 3.5=/opt/etcd-3.5/etcd; repeatable.",
 )
 @click.option("--program", metavar="NAME", help="Which program to replace, if a server has several.")
-@number("--runs", default=20, help="Number of runs with each version.")
+@number("--runs", default=20, help="Number of runs per version.")
 @budget
 @runs_dir
 def command(
     recorded: str, binaries: Sequence[str], program: str | None, runs: int, runs_dir: Path, budget: Budget
 ) -> int:
-    """Repeat the failed RUN of a database with each version, and report how often each one fails the same check.
+    """Rerun a failed database RUN with each version, and report how often each fails the same check.
 
-    RUN is a run directory, a run id, or `latest`, which is the default. The versions take turns. Ctrl-C shows the
+    RUN is a run directory, a run id, or `latest` (the default). Runs alternate between the versions. Ctrl-C prints the
     counts so far.
     """
     path = find_run(recorded, runs_dir)
@@ -75,7 +76,8 @@ def command(
             record = result.record
             tally.add(record.grade, result.found_by, wanted, result.directory)
             click.echo(
-                printable(f"{tally.label}, run {turn} of {runs}: {record.grade}, {record.sentence:.110}"), err=True
+                printable(f"{tally.label}, run {turn} of {runs}: {verdict_name(record.grade)}, {record.sentence:.110}"),
+                err=True,
             )
             if result.was_stopped:
                 break
@@ -100,10 +102,10 @@ def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, T
             f"{test.system} has no real servers that Splitbrain starts on this machine: use `splitbrain replay`"
         )
     if test.upgrade:
-        raise UsageError("the run has two versions already: use `splitbrain run` with another --upgrade OLD:NEW")
+        raise UsageError("the run already uses two versions: use `splitbrain run` with a different --upgrade OLD:NEW")
     name = name or next((each for each in programs if each == test.system), next(iter(programs)))
     if name not in programs:
-        raise UsageError(f"--program: {test.system} has no program {name!r}: there is {', '.join(programs)}")
+        raise UsageError(f"--program: {test.system} has no program {name!r}: choose from {', '.join(programs)}")
     tests = {}
     for binary in binaries:
         given, _, choice = binary.rpartition("=")
@@ -126,7 +128,7 @@ def _label(given: str, reported: str) -> str:
 def _failed_checks(path: Path) -> list[str]:
     record = read_record(path)
     if record is None or record.grade not in ("invalid", "crashed"):
-        grade = "has no result" if record is None else f"is {record.grade}"
-        raise UsageError(f"{path}: the run {grade}, so there is no finding to repeat: choose a run that failed")
+        grade = "has no result" if record is None else f"is {verdict_name(record.grade)}"
+        raise UsageError(f"{path}: the run {grade}, so there is no failure to reproduce: choose a run that failed")
     failed = {*read_checkers(path, "invalid"), *(finding.monitor for finding in record.findings)}
     return sorted(failed | ({"crash"} if record.grade == "crashed" else set())) or ["liveness"]

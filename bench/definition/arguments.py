@@ -62,7 +62,7 @@ def system_name(_: str, given: object) -> str:
         return public(given)
     if isinstance(given, System):
         return _place_of(given, "system")
-    raise mistaken("a system is a name such as 'raft', 'module:attribute' or a splitbrain.System", given)
+    raise mistaken("system must be a name such as 'raft', 'module:attribute' or a splitbrain.System", given)
 
 
 def workload_name(_: str, given: object) -> str | None:
@@ -70,7 +70,7 @@ def workload_name(_: str, given: object) -> str | None:
         return given
     if isinstance(given, Workload):
         return _place_of(given, "workload")
-    raise mistaken("a workload is a name such as 'kv', 'module:attribute' or a splitbrain.Workload", given)
+    raise mistaken("workload must be a name such as 'kv', 'module:attribute' or a splitbrain.Workload", given)
 
 
 def _place_of(given: System | Workload, what: str) -> str:
@@ -91,7 +91,7 @@ def _place_of(given: System | Workload, what: str) -> str:
     imported = sorted(places, key=lambda place: place.startswith("__main__:"))
     found = next(iter((*named, *imported)), None)
     if found is None:
-        raise UsageError(f"the {what} {given.name} is in no module: give it a name outside of functions")
+        raise UsageError(f"the {what} {given.name} cannot be imported: assign it to a module-level variable")
     _places[id(given)] = found
     return found
 
@@ -105,12 +105,12 @@ def bug_name(_: str, given: object) -> str | None:
         return given
     if isinstance(given, Bug):
         return given.name
-    raise mistaken("a bug is given by its name, as `splitbrain list bugs` lists it", given)
+    raise mistaken("bug must be a name from `splitbrain list bugs`", given)
 
 
 def upgrade(name: str, given: object) -> str:
     if not isinstance(given, str):
-        raise mistaken(f"{name} is a string with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
+        raise mistaken(f"{name} must be a string with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
     return _text(name, given)
 
 
@@ -118,7 +118,7 @@ def file_patterns(name: str, given: object) -> str:
     """Absolute paths become relative, so that they also lead to the files in a bundle."""
     patterns = given.split(",") if isinstance(given, str) else [given] if isinstance(given, os.PathLike) else given
     if not isinstance(patterns, list | tuple) or not all(isinstance(each, str | os.PathLike) for each in patterns):
-        raise mistaken(f"{name} is a list of files, folders or patterns, as in ['kv.conf', 'lib/*.so']", given)
+        raise mistaken(f"{name} must be a list of files, folders or patterns, as in ['kv.conf', 'lib/*.so']", given)
     return ",".join(os.path.relpath(each) if os.path.isabs(each) else os.fspath(each) for each in patterns)
 
 
@@ -127,7 +127,9 @@ def fault_names(name: str, given: object) -> str:
         return _text(name, os.fspath(given))
     if isinstance(given, list | tuple | Set) and all(isinstance(each, str) for each in given):
         return ",".join(sorted(given) if isinstance(given, Set) else given) or "none"
-    raise mistaken("faults are 'swarm', 'none', a list of families or of splitbrain.Fault, or a file", given)
+    raise mistaken(
+        "faults must be 'swarm', 'none', a list of fault names or splitbrain.Fault objects, or a file", given
+    )
 
 
 def is_plan(given: object) -> bool:
@@ -138,11 +140,11 @@ def is_plan(given: object) -> bool:
 def schedule(_: str, given: object) -> tuple[Fault, ...]:
     """The faults, of which those without a `unit` are numbered by their position."""
     if isinstance(given, str | os.PathLike):
-        raise UsageError(f"a schedule is a list of splitbrain.Fault: for the faults in a file write faults={given!r}")
+        raise UsageError(f"schedule must be a list of splitbrain.Fault: to load a file, pass faults={given!r}")
     faults = tuple(given) if isinstance(given, Iterable) and not isinstance(given, Mapping) else (given,)
     for fault in faults:
         if not isinstance(fault, Fault):
-            raise mistaken("a schedule is a list of splitbrain.Fault", fault)
+            raise mistaken("schedule must be a list of splitbrain.Fault", fault)
     return tuple(replace(each, unit=at) if each.unit == UNNUMBERED else each for at, each in enumerate(faults))
 
 
@@ -153,7 +155,7 @@ def pairs(name: str, given: object) -> tuple[tuple[str, str], ...]:
     each: Any = (given,) if isinstance(given, str) or not isinstance(given, Iterable) else given
     pairs = [tuple(one.split("=", 1)) if isinstance(one, str) else tuple(one) for one in each]
     if any(len(pair) != 2 for pair in pairs):
-        raise UsageError(f"options and binaries have names, as in {{'name': 'value'}}, not {given!r}")
+        raise UsageError(f"options and binaries must be name-value pairs, as in {{'name': 'value'}}, not {given!r}")
     return tuple((_text(name, str(key)), _text(name, str(value))) for key, value in pairs)
 
 
@@ -173,7 +175,7 @@ def requests(_: str, given: object) -> tuple[Request, ...]:
 def trace(_: str, given: object) -> tuple[str, ...]:
     """The moves of a trace, one text for each."""
     if isinstance(given, str) or not isinstance(given, Iterable):
-        raise mistaken("a trace is a list of strings, as `splitbrain explore --emit-test` writes it", given)
+        raise mistaken("trace must be a list of strings, as written by `splitbrain explore --emit-test`", given)
     return tuple(map(str, parse(given)))
 
 
@@ -183,7 +185,7 @@ def remote(_: str, given: object) -> Remote | None:
     hosts = (given,) if isinstance(given, str) else given
     if isinstance(hosts, list | tuple) and all(isinstance(host, str) for host in hosts):
         return Remote(hosts=tuple(hosts))
-    raise mistaken("remote is a list of hosts, as in ['user@host:22']", given)
+    raise mistaken("remote must be a list of hosts, as in ['user@host:22']", given)
 
 
 def probe(_: str, given: object) -> Probe | None:
@@ -195,13 +197,13 @@ def probe(_: str, given: object) -> Probe | None:
 def plan(_: str, given: object) -> Plan | None:
     if given is None or isinstance(given, Plan):
         return given
-    raise mistaken("plan is the `plan` of an earlier result; pass a list of faults as `faults`", given)
+    raise mistaken("plan must be the `plan` of an earlier result; pass a list of faults as `faults`", given)
 
 
 def flag(name: str, given: object) -> bool:
     if given in (True, False):
         return bool(given)
-    raise mistaken(f"{name} is True or False", given)
+    raise mistaken(f"{name} must be True or False", given)
 
 
 def count(name: str, given: Any) -> int:
@@ -226,7 +228,7 @@ def duration(name: str, given: object) -> int:
     """Nanoseconds, more than 0."""
     length = length_of(name, given)
     if not length:
-        raise UsageError(f'{name} is 0: give a longer time, such as "3s"')
+        raise UsageError(f'{name} is 0: expected a positive duration, such as "3s"')
     return length
 
 
@@ -238,7 +240,7 @@ def _number(name: str, given: Any, least: int) -> int:
             raise TypeError
         number = index(given)  # numpy's integers are integers too
     except TypeError:
-        raise UsageError(f"{name} is {given!r}: give a whole number") from None
+        raise UsageError(f"{name} is {given!r}: expected an integer") from None
     if number < least:
-        raise UsageError(f"{name} is {number}: a test needs at least {least}")
+        raise UsageError(f"{name} is {number}: expected at least {least}")
     return number

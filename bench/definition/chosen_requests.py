@@ -23,7 +23,7 @@ def chosen(position: int, given: object) -> Request:
         except TypeError as error:
             raise UsageError(f"request {position}: {str(error).partition(') ')[2] or error}") from None
     if not isinstance(request, Request):
-        raise mistaken("requests are a list of splitbrain.Request", given)
+        raise mistaken("requests must be a list of splitbrain.Request", given)
     try:
         request = replace(request, key=to_key(request.key), input=to_value(request.input))
         if request.at is not None and type(request.at) is not int:
@@ -33,12 +33,12 @@ def chosen(position: int, given: object) -> Request:
     except (HistoryError, UsageError) as problem:
         raise UsageError(f"request {position}: {problem}") from None
     if not isinstance(request.f, str) or not request.f:
-        raise UsageError(f"request {position}: f is {request.f!r}: give the name of an operation")
+        raise UsageError(f"request {position}: f is {request.f!r}: expected an operation name")
     for name, number in (("thread", request.thread), ("at", request.at)):
         if number is not None and (not isinstance(number, int) or isinstance(number, bool) or number < 0):
-            raise UsageError(f"request {position}: {name} is {number!r}: give a whole number, or None")
+            raise UsageError(f"request {position}: {name} is {number!r}: expected an integer or None")
     if not isinstance(request.new_client, bool):
-        raise UsageError(f"request {position}: new_client is {request.new_client!r}: give True or False")
+        raise UsageError(f"request {position}: new_client is {request.new_client!r}: expected True or False")
     return request
 
 
@@ -51,6 +51,6 @@ def require_possible(requests: Iterable[Request], clients: int, time: int) -> No
             )
         if request.at is not None and request.at >= time:
             raise UsageError(
-                f"request {position} comes at {request.at / SECOND:g} s, and faults end at {time / SECOND:g} s: give "
-                "the test more `time`, or leave out `at` to send the request after the faults"
+                f"request {position} is scheduled at {request.at / SECOND:g} s, but faults end at {time / SECOND:g} "
+                "s: increase `time`, or omit `at` to send the request after the faults"
             )

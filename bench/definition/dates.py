@@ -25,4 +25,6 @@ def checked_date(name: str, given: object) -> str:
     with suppress(ValueError):
         if (day := date.fromisoformat(str(given))).year in YEARS:
             return day.isoformat()
-    raise UsageError(f"{name} is {given!r}: give a day from {YEARS[0]} to {YEARS[-1]} as in 2030-01-31, or {SEEDED}")
+    raise UsageError(
+        f"{name} is {given!r}: expected a date from {YEARS[0]} to {YEARS[-1]} as in 2030-01-31, or {SEEDED}"
+    )

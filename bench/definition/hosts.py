@@ -53,7 +53,7 @@ def parse_host(text: str) -> Host:
         name, port = place, str(SSH)
     number = int(port) if port.isascii() and port.isdigit() else 0
     if not name or (at and not user) or not 0 < number < 1 << 16 or set(text) & set(" \t/[],") or ":" in name:
-        raise UsageError(f"{text!r} is no host: give user@host:port, of which user and port may be left out")
+        raise UsageError(f"{text!r} is not a valid host: expected [user@]host[:port]")
     return Host(user or None, name, number, says_22=bool(colon) and number == SSH)
 
 

@@ -70,7 +70,7 @@ def _table(path: str, content: bytes) -> Mapping[str, Any]:
     try:
         table = tomllib.loads(content.decode("utf-8-sig")).get("tool", {}).get("splitbrain", {})
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
-        raise UsageError(f"{path}: is not TOML: {error}") from None
+        raise UsageError(f"{path}: invalid TOML: {error}") from None
     if not isinstance(table, dict):
         raise UsageError(f"{path}: tool.splitbrain must be a table: write [tool.splitbrain] above its keys")
     return table

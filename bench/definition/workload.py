@@ -75,8 +75,8 @@ class Workload:
         object.__setattr__(self, "checkers", tuple(self.checkers))
         for checker in self.checkers:
             if not callable(getattr(checker, "check", None)) or not hasattr(checker, "name"):
-                instead = "splitbrain.linearizable('register') is one"
-                raise mistaken("a checker has a `name` and a method `check`", checker, instead)
+                instead = "for example, use splitbrain.linearizable('register')"
+                raise mistaken("a checker must have a `name` and a `check` method", checker, instead)
 
     def __repr__(self) -> str:
         """Its name and summary in a line."""
@@ -92,7 +92,7 @@ class Workload:
                 raise
             raise ContractError(f"{subject} raised {type(error).__name__}: {error} ({line_of(error)})") from error
         if not isinstance(calls, Calls):
-            raise ContractError(f"{subject} gave {calls!r:.80}, not a splitbrain.Calls")
+            raise ContractError(f"{subject} returned {calls!r:.80}, not a splitbrain.Calls")
         return calls
 
     def changes_nothing(self, op: Invocation) -> bool:

@@ -231,7 +231,7 @@ def read_recorded(directory: Path, rewrite: Callable[[bytes], bytes] = bytes) ->
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except msgspec.DecodeError as error:
-        raise RunDirectoryError(f"{path}: not a test as this version writes it: {error}") from None
+        raise RunDirectoryError(f"{path}: invalid test definition: {error}") from None
 
 
 def _with_planner(stored: bytes) -> Recorded:
@@ -321,7 +321,7 @@ def read_plan(directory: Path) -> Plan | tuple[Fault, ...] | None:
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except msgspec.DecodeError as error:
-        what = f"{path}: not a plan as this version knows it: {error}"
+        what = f"{path}: invalid fault schedule: {error}"
         raise RunDirectoryError(f"{what}; without this file the faults are taken from {FAULTS}") from None
 
 
@@ -338,8 +338,10 @@ def _read_faults(directory: Path) -> tuple[Fault, ...] | None:
         try:
             faults.append(msgspec.json.decode(line, type=_Planned).fault)
         except msgspec.DecodeError as error:
-            what = f"{path}: line {number} is no fault as this version knows it: {error}"
-            raise RunDirectoryError(f"{what}; without this file the plan is drawn from the seed") from None
+            what = f"{path}: line {number} is not a valid fault: {error}"
+            raise RunDirectoryError(
+                f"{what}; without this file the fault schedule is generated from the seed"
+            ) from None
     return tuple(faults)
 
 
@@ -360,7 +362,7 @@ def find_run(name: str, runs: Path) -> Path:
     found = _run_with_prefix(prefix, runs)
     if found is not None and os.path.isfile(found / subdirectory / TEST):
         return found / subdirectory
-    raise RunDirectoryError(f"{name}: no such run: give a run directory, or the id of a run in {runs}")
+    raise RunDirectoryError(f"{name}: no such run: pass a run directory, or the id of a run in {runs}")
 
 
 def _run_with_prefix(prefix: str, runs: Path) -> Path | None:
@@ -398,7 +400,7 @@ def _take(wanted: Path, test: str) -> tuple[Path, Path | None]:
             raise
         if len(os.listdir(path)) > 1:
             (path / TEST).unlink()
-            raise RunDirectoryError(f"{path}: exists and is not a run directory: move it away or choose another place")
+            raise RunDirectoryError(f"{path}: exists and is not a run directory: move it or choose a different path")
         return path, before
     raise AssertionError("there is always a next number")
 

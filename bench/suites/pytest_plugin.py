@@ -12,7 +12,7 @@ import pytest
 
 from .seeds import NOTE, SEEDS, InterruptedFailureError, all_skipped, proved_nothing
 
-OVER: Final = "--splitbrain-time is over"
+OVER: Final = "--splitbrain-time limit reached"
 UNITS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 SKIPPED: Final = "splitbrain_skipped"
 """The attribute of the report of a seed that proved nothing, or for which there was no time."""
@@ -25,13 +25,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--splitbrain-seed",
         type=int,
         metavar="N",
-        help="Run the tests that have @splitbrain.seeds with this seed only.",
+        help="Run @splitbrain.seeds tests with this seed only.",
     )
     group.addoption(
         "--splitbrain-time",
         type=_seconds,
         metavar="TIME",
-        help="Share this time among the tests, for example 10m. Each test runs at least one seed.",
+        help="Total time budget for these tests, such as 10m. Each test runs at least one seed.",
     )
 
 
@@ -160,5 +160,5 @@ def _seconds(text: str) -> float:
     try:
         return float(number) * UNITS[text[len(number) :] or "s"]
     except (KeyError, ValueError):
-        wanted = "give a number with ms, s, m or h, as in 10m"
-        raise argparse.ArgumentTypeError(f"{text!r} is not a length of time: {wanted}") from None
+        wanted = "expected a number with ms, s, m or h, as in 10m"
+        raise argparse.ArgumentTypeError(f"{text!r} is not a duration: {wanted}") from None

@@ -14,7 +14,7 @@ SEEDS: Final = "_splitbrain_seeds"
 """The attribute of a function that says with which seeds it is to be called."""
 EMPTY: Final = ("vacuous", "inert")
 """The grades of runs that prove nothing. `verify` skips a test with a reason that begins with one of them."""
-NOTE: Final = "note of Splitbrain: "
+NOTE: Final = "Splitbrain note: "
 """The start of a line that `verify` prints about a test that passes. The plug-in shows it although it was captured."""
 
 
@@ -53,7 +53,7 @@ def proved_nothing(error: BaseException) -> bool:
 def all_skipped(count: int, reason: str) -> str:
     """The failure of a test of which so many seeds were tried, and skipped; the last one for this reason."""
     which = "the only seed that was tried" if count == 1 else f"all {count} seeds that were tried"
-    return f"this test proved nothing, because {which} had to be skipped\n  {reason}"
+    return f"this test is inconclusive: {which} had to be skipped\n  {reason}"
 
 
 class _Subtests:

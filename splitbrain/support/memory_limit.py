@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-OUT_OF_MEMORY: Final = "there is not enough memory: allow more (see `ulimit -v`), or use fewer operations"
+OUT_OF_MEMORY: Final = "not enough memory: raise the limit (see `ulimit -v`), or use fewer operations"
 
 RESERVE: Final = 12 << 20
 """How many bytes stay free. Python fills far fewer between two looks."""

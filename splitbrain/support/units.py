@@ -31,11 +31,11 @@ def length_of(name: str, given: object, least: int = SHORTEST) -> int:
         length = given // timedelta(microseconds=1) * 1000
     is_number = isinstance(length, Real) and not isinstance(length, bool)
     if not is_number or not 0 <= length < 2**63 or length != int(length):
-        raise UsageError(f'{name} is {given!r}: give a time with its unit, such as "3s" or "500ms"')
+        raise UsageError(f'{name} is {given!r}: expected a duration with a unit, such as "3s" or "500ms"')
     if 0 < length < least:
         if given is not length:
-            raise UsageError(f"{name} is {given}, which is too short: give at least {least / MILLISECOND:g}ms")
-        raise UsageError(f'{name} is {length:.0f} ns: give a time with its unit, such as "{length:.0f}s"')
+            raise UsageError(f"{name} is {given}, which is too short: expected at least {least / MILLISECOND:g}ms")
+        raise UsageError(f'{name} is {length:.0f} ns: expected a duration with a unit, such as "{length:.0f}s"')
     return int(length)
 
 
