@@ -281,9 +281,7 @@ def test_real_processes_run_in_a_notebook_too() -> None:
 def test_a_system_of_a_notebook_has_no_processes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("__main__.mine", catalogue.system("ping_pong"), raising=False)
     assert splitbrain.run(Test(system="__main__:mine", seed=1, operations=5, faults="none")).record.grade == "valid"
-    with pytest.raises(
-        UsageError, match="__main__:mine: servers that are processes import the system: put it in a mod"
-    ):
+    with pytest.raises(UsageError, match="__main__:mine: server processes must be able to import the system"):
         splitbrain.run(Test(system="__main__:mine", seed=1, world="local"))
 
 

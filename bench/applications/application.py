@@ -34,7 +34,7 @@ SETUP_TIME: Final = 60.0
 """Seconds for which tests wait for the SDKs' `setup_complete`."""
 STOP_FAULTS: Final = WORKSPACE / "containers" / "stop-faults"
 STOP_FAULTS_SCRIPT: Final = f"""#!/bin/sh
-echo "${{1:?give the seconds of the quiet period}}" >> {WORKSPACE / QUIET_FILE} && sleep 1
+echo "${{1:?pass the length of the quiet period in seconds}}" >> {WORKSPACE / QUIET_FILE} && sleep 1
 """
 """The world ends the faults within that second."""
 BY_NAME: Final = " (a test reaches a service by its name and its own port, not at localhost)"
@@ -160,7 +160,7 @@ class Application(Database):
     def _check(self, name: str, site: Site) -> str:
         ending = self.run_test(name, 0, site)
         if ending.missing:
-            raise ContractError(f"it lacks a program: {ending.missing}")
+            raise ContractError(f"missing program: {ending.missing}")
         return "" if ending.code == 0 else (ending.code and ending.output.strip()) or ending.sentence
 
     def _healthy_for(self, part: Part, site: Site) -> float:

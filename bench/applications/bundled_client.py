@@ -63,13 +63,15 @@ def client_for(workload: str, services: Mapping[str, Service], choice: str) -> t
     elif choice:
         found = {client: names for client, names in found.items() if client == choice}
     if not found:
-        raise UsageError(f"no service{choice and f' named {choice}'} is a database that serves the workload {workload}")
+        raise UsageError(
+            f"no service{choice and f' named {choice}'} is a database that supports the workload {workload}"
+        )
     client, names = next(iter(found.items()))
     is_ambiguous = len(found) > 1 or (len(names) > 1 and not choice)
     if is_ambiguous:
         raise UsageError(
-            f"several services serve the workload {workload}: add one to the file's name, as in "
-            f"compose.yaml#{names[0]}, or add #{client} for all servers of a cluster"
+            f"several services support the workload {workload}: append one to the file name, as in "
+            f"compose.yaml#{names[0]}, or append #{client} for all servers of a cluster"
         )
     return client, names
 

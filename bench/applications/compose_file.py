@@ -79,7 +79,11 @@ def read(path: Path, options: Mapping[str, str]) -> Project:
     data = filled(data, variables)
     for key in data:
         if key not in TOP_KEYS and not str(key).startswith("x-"):
-            reason = ONLY_BY_COMPOSE if key == "include" else "is no key at the top of a compose file: see `services`"
+            reason = (
+                ONLY_BY_COMPOSE
+                if key == "include"
+                else "is not a valid top-level key: services belong under `services`"
+            )
             raise UsageError(f"{key} {reason}")
     settings = _settings_of(data)
     obstacles = Obstacles([each.strip() for each in options.get(WITHOUT, "").split(",") if each.strip()])
@@ -141,7 +145,7 @@ def _services(
     with at_key("services"):
         written = converted(data.get("services") or {}, dict[str, dict[str, Any]])
     if unknown := [name for name in obstacles.left_out if name not in written]:
-        raise UsageError(f"-o {WITHOUT}: there is no service {unknown[0]}: choose among {', '.join(sorted(written))}")
+        raise UsageError(f"-o {WITHOUT}: unknown service {unknown[0]}: choose from {', '.join(sorted(written))}")
     services, gone = {}, set(written)
     for name in sorted(written.keys() - obstacles.left_out):
         with obstacles.of(name):
@@ -176,17 +180,20 @@ def _as_job(service: Service) -> Service:
 def _in_order(services: Mapping[str, Service]) -> dict[str, Service]:
     """Each service comes after those that it needs. Jobs come early, because others may not be ready without them."""
     if not services:
-        raise UsageError("services: there is none to start: add one, or choose profiles with COMPOSE_PROFILES")
+        raise UsageError("services: no service to start: add one, or choose profiles with COMPOSE_PROFILES")
     for name, service in services.items():
         for needed, need in service.needs.items():
             if needed not in services and need.required:
-                raise UsageError(f"services.{name}: depends_on: no service {needed} is started: check name and profile")
+                raise UsageError(
+                    f"services.{name}: depends_on: service {needed} is undefined or disabled: check its name and "
+                    "profile"
+                )
     needs = {name: [each for each in service.needs if each in services] for name, service in services.items()}
     sorter, order = TopologicalSorter(needs), list[str]()
     try:
         sorter.prepare()
     except CycleError as error:
-        raise UsageError(f"depends_on: the services wait for each other: {', '.join(error.args[1])}") from None
+        raise UsageError(f"depends_on: dependency cycle: {', '.join(error.args[1])}") from None
     while ready := sorter.get_ready():
         # A job that names no needs may still count on the others.
         order += sorted(ready, key=lambda name: not (services[name].runs_once and needs[name]))

@@ -140,7 +140,7 @@ def _make(mount: Mount, place: Path) -> None:
 def _unshare() -> str:
     if found := shutil.which("unshare", path=f"{USUAL_PATH}:{os.environ.get('PATH', '')}"):
         return found
-    raise UsageError("there is no program unshare here: install util-linux")
+    raise UsageError("unshare not found: install util-linux")
 
 
 def _account(image: Image, written: str) -> tuple[int, int, str]:
@@ -149,7 +149,7 @@ def _account(image: Image, written: str) -> tuple[int, int, str]:
     account = _row(image, "passwd", user or "0") or ["", "", user or "0", "0", "", "/"]
     ids = account[2], (_row(image, "group", group) or ["", "", group])[2] if group else account[3]
     if image.root and not all(map(str.isdecimal, ids)):
-        raise UsageError(f"user: the image has no user {written}: give a number")
+        raise UsageError(f"user: the image has no user {written}: use a numeric user ID")
     user_id, group_id = (int(each) if each.isdecimal() else NOBODY for each in ids)
     return user_id, group_id, "".join(account[5:6])
 

@@ -91,10 +91,10 @@ def _find(path: Path, options: Mapping[str, str]) -> _Found:
             images[name] = _image_of(service, project)
             containers[name] = container_of(service, images[name])
             if not containers[name].command:
-                raise UsageError("neither it nor its image has a command: add `command`")
+                raise UsageError("neither the service nor its image has a command: add `command`")
     project.obstacles.require_none()
     if project.settings.tests and not project.tests.is_dir():
-        raise UsageError(f"x-splitbrain.tests: {project.settings.tests} is no folder")
+        raise UsageError(f"x-splitbrain.tests: {project.settings.tests} is not a directory")
     templates = templates_of(project.tests, containers)
     home, mounts = str(project.folder), [mount for each in containers.values() for mount in each.mounts]
     here = Image(origin="", working_dir=home, copies={home: home})
@@ -197,7 +197,7 @@ def _application(found: _Found, template: Template) -> Application:
         turn = [name] if waits else [*turn, name]
         groups[group] = _group(service, image, waits)
     if not groups:
-        raise UsageError("services: all of them run only once, so faults have nothing to hit")
+        raise UsageError("services: every service is a one-off job, so there is nothing to inject faults into")
     servers = {server: part.container.mounts for part in parts.values() if part.group for server in part.names}
     with at_key("x-splitbrain"):
         within = seconds_of("within", found.project.settings.within)
@@ -211,7 +211,7 @@ def _application(found: _Found, template: Template) -> Application:
 def _group_name(service: str, services: Collection[str]) -> str:
     """The name of the service, unless no group can have that."""
     if not re.fullmatch(r"[\w.-]+", service, re.ASCII):
-        raise UsageError(f"services: {service!r} is no name of a service: use letters, digits and dashes")
+        raise UsageError(f"services: {service!r} is not a valid service name: use letters, digits and dashes")
     name = service if re.match(r"[A-Za-z].", service) and service not in (SERVER, CLIENTS) else f"the-{service}"
     if name != service and name in services:
         raise UsageError(f"services: {service} is called {name} in the simulator: rename one of the two")
@@ -254,22 +254,24 @@ def _limits(found: _Found) -> Iterator[str]:
     if len({frozenset(each.networks) for each in services.values()}) > 1:
         yield "not applied: networks, so all services reach each other"
     if len(files := found.project.files) > 1:
-        yield f"read together: {', '.join(each.name for each in files)}"
+        yield f"merged compose files: {', '.join(each.name for each in files)}"
     for file in (found.project.folder / name for name in OVERRIDES):
         if file.is_file() and file not in files:
-            yield f"{file.name} is not read: name the files in COMPOSE_FILE"
+            yield f"{file.name} is ignored: list the files in COMPOSE_FILE"
     if left_out := found.project.obstacles.left_out:
-        yield f"left out: {', '.join(left_out)}"
+        yield f"excluded services: {', '.join(left_out)}"
 
 
 def _untested(found: _Found, chosen: str) -> Iterator[str]:
     """The tests that a user may count on, and that do not run."""
     if strays := strays_in(found.project.tests):
-        yield f"not run, because no prefix such as {EVENTUALLY} begins the name: {', '.join(strays)}"
+        yield f"not run, because the name has no prefix such as {EVENTUALLY}: {', '.join(strays)}"
     for name, template in found.templates.items():
         if not named(template, *UNDER_FAULTS):
             yield f"not run, because the template {name} has no driver: {', '.join(template)}"
         elif name != chosen:
             yield f"not run without -o {TEMPLATE}={name}: {', '.join(template)}"
     if not named(found.templates[chosen], EVENTUALLY, FINALLY):
-        yield f"no test begins with {EVENTUALLY} or {FINALLY}, so only assertions, crashes and recovery are judged"
+        yield (
+            f"no test name starts with {EVENTUALLY} or {FINALLY}, so only assertions, crashes and recovery are checked"
+        )

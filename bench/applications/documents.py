@@ -63,10 +63,10 @@ def documents_in(text: str) -> list[dict[str, Any]]:
     try:
         documents = [each for each in yaml.load_all(text, _Loader) if each is not None]
     except (yaml.YAMLError, RecursionError) as error:
-        line = f" in line {mark.line + 1}" if (mark := getattr(error, "problem_mark", None)) else ""
-        raise UsageError(f"it is no valid YAML{line}: {getattr(error, 'problem', error)}") from None
+        line = f" on line {mark.line + 1}" if (mark := getattr(error, "problem_mark", None)) else ""
+        raise UsageError(f"invalid YAML{line}: {getattr(error, 'problem', error)}") from None
     if not all(isinstance(each, dict) for each in documents):
-        raise UsageError("it has no keys: a compose file begins with `services:`")
+        raise UsageError("the file has no keys: a compose file begins with `services:`")
     return documents
 
 

@@ -77,7 +77,7 @@ def _reading(what: str) -> Iterator[None]:
         yield
     except (*_DAMAGE, UsageError) as error:
         reason = " ".join(str(error).split())[:200]
-        raise UsageError(f"{what} cannot be unpacked: {reason}; `docker save` writes such archives") from None
+        raise UsageError(f"{what} cannot be unpacked: {reason}; create the archive with `docker save`") from None
 
 
 @lru_cache
@@ -135,7 +135,7 @@ def _saved(engine: Sequence[str], digest: str) -> Path:
 def _image(folder: Path, origin: str) -> Image:
     described = msgspec.json.decode((folder / "config.json").read_bytes(), type=_Description)
     if described.architecture != "amd64":
-        raise UsageError(f"it is for {described.architecture}, and the simulator runs only amd64")
+        raise UsageError(f"the image is built for {described.architecture}, but the simulator supports only amd64")
     config = described.config or _Config()
     return Image(
         origin=origin,

@@ -29,13 +29,15 @@ OWN_NAMESPACES: Final = {
     "pid": ("host",),
 }
 """With these values, a service shares nothing with another one. So they are only not applied."""
-ONLY_BY_COMPOSE: Final = "is only read by Docker Compose: install it, or write the content into this file"
+ONLY_BY_COMPOSE: Final = "requires Docker Compose: install it, or inline the referenced content"
 REFUSED: Final = {
     "extends": ONLY_BY_COMPOSE,
-    "runtime": "is not simulated, because only Linux programs for x86-64 run",
+    "runtime": "is not simulated, because only x86-64 Linux programs are supported",
     "volumes_from": "is not simulated: give both services the same named volume",
-    **dict.fromkeys(("network_mode", "pid", "ipc"), "is not simulated, because each service is a machine"),
-    **dict.fromkeys(("models", "provider", "use_api_socket"), "needs the engine, which is outside the run"),
+    **dict.fromkeys(("network_mode", "pid", "ipc"), "is not simulated, because each service runs on its own machine"),
+    **dict.fromkeys(
+        ("models", "provider", "use_api_socket"), "needs the container engine, which the simulator cannot reach"
+    ),
     **dict.fromkeys(("devices", "gpus"), "is not simulated, because services get no real devices"),
 }
 
@@ -170,7 +172,7 @@ def keys_of(written: Mapping[str, Any]) -> tuple[Keys, list[str], list[str]]:
         if NOT_APPLIED.fullmatch(key) or given.get(key) in OWN_NAMESPACES.get(key, ()):
             not_applied.append(key)
         else:
-            reason = REFUSED.get(key, "is no key that the simulator knows: check its spelling, or remove it")
+            reason = REFUSED.get(key, "is not a known key: check its spelling, or remove it")
             refusals.append(f"{key} {reason}" if ":" in reason else f"{key} {reason}: remove it for this test")
     return keys, not_applied, refusals
 

@@ -48,7 +48,7 @@ def inside(root: Path, path: str | PurePosixPath) -> Path:
             place = place if place == root else place.parent
         elif os.path.islink(place / part):
             if (links := links + 1) > MOST_LINKS:
-                raise UsageError(f"the links in {path} form a circle")
+                raise UsageError(f"symbolic link loop in {path}")
             parts[:0] = PurePosixPath(os.readlink(place / part)).parts
         else:
             place /= part
@@ -73,7 +73,7 @@ def _unpack_zstd(layer: IO[bytes], root: Path) -> None:
 def _path_of(name: str) -> PurePosixPath:
     path = PurePosixPath(name.lstrip("/"))
     if ".." in path.parts or path.name.removeprefix(WHITEOUT) in (".", "..") or path.name == WHITEOUT:
-        raise UsageError(f"a layer has the file {name!r}, which is outside the image")
+        raise UsageError(f"a layer contains the file {name!r}, which is outside the image")
     return path
 
 

@@ -34,4 +34,4 @@ class Obstacles:
         if names := sorted(self._found):
             reasons = "; ".join(f"services.{name}: {reason}" for name in names for reason in self._found[name])
             option = f"-o {WITHOUT}={','.join((*self.left_out, *names))}"
-            raise UsageError(f"{reasons}; leave out what your tests do not need, as with {option}")
+            raise UsageError(f"{reasons}; exclude services that your tests do not need, for example with {option}")

@@ -98,18 +98,18 @@ def service_of(
     """The service with these keys, in a file in `folder` with the keys `top`. Raises UsageError, with the key."""
     keys, not_applied, obstacles = keys_of(written)
     if not keys.image and keys.build is None:
-        raise UsageError("; ".join(obstacles) or "it has neither `image` nor `build`: give one")
+        raise UsageError("; ".join(obstacles) or "the service has neither `image` nor `build`: add one")
     if keys.platform and not re.match(r"linux(/(amd64|x86_64)|$)", keys.platform):
         obstacles.append(f"platform {keys.platform} is not simulated: use linux/amd64")
     policy = keys.deploy.restart_policy
     restart, _, attempts = (policy.condition if policy else keys.restart).partition(":")
     if restart not in RESTARTS:
-        raise UsageError(f"restart is no, always, on-failure or unless-stopped, not {restart!r}")
+        raise UsageError(f"restart must be no, always, on-failure or unless-stopped, not {restart!r}")
     if attempts or (policy and policy.max_attempts):
-        not_applied.append("the limit of restarts")
+        not_applied.append("the restart limit")
     replicas = keys.scale if keys.deploy.replicas is None else keys.deploy.replicas
     if replicas < 0:
-        raise UsageError(f"replicas is {replicas}: give 0 or more")
+        raise UsageError(f"replicas must be 0 or more, not {replicas}")
     build = Build(keys.build) if isinstance(keys.build, str) else keys.build
     needs = keys.depends_on if isinstance(keys.depends_on, dict) else dict.fromkeys(keys.depends_on, Need())
     needs = {link.partition(":")[0]: Need() for link in keys.links} | needs
@@ -172,7 +172,7 @@ def health_command(test: Words) -> tuple[str, ...] | None:
             return tuple(words)
         case ["NONE", *_]:
             return ()
-    raise UsageError(f"healthcheck.test begins with CMD, CMD-SHELL or NONE, not with {test[0]!r}")
+    raise UsageError(f"healthcheck.test must start with CMD, CMD-SHELL or NONE, not {test[0]!r}")
 
 
 def tcp_ports(written: str | Port) -> list[int]:
@@ -180,7 +180,7 @@ def tcp_ports(written: str | Port) -> list[int]:
     text = f"{written.target}/{written.protocol}" if isinstance(written, Port) else written
     found = re.fullmatch(r"(?:.*:)?(\d+)(?:-\d+)?(?:/(\w+))?", text)
     if found is None:
-        raise UsageError(f"ports: {text!r} is no port: write 8000, or 8080:8000")
+        raise UsageError(f"ports: {text!r} is not a valid port: use a form such as 8000 or 8080:8000")
     return [int(found[1])] if found[2] in (None, "tcp") else []
 
 
@@ -190,14 +190,14 @@ def signal_of(written: str) -> int:
     try:
         return int(written or 0) if written.isdecimal() or not written else Signals[f"SIG{name}"] + int(above or 0)
     except (KeyError, ValueError):
-        raise UsageError(f"stop_signal: {written!r} is no signal: write one such as SIGTERM") from None
+        raise UsageError(f"stop_signal: {written!r} is not a valid signal: use a name such as SIGTERM") from None
 
 
 def _seconds(key: str, written: str) -> float:
     """The length of a time in the notation of Go, such as `1m30s`."""
     part = rf"(\d+\.?\d*|\.\d+)({'|'.join(UNITS)})"
     if not re.fullmatch(f"0|({part})+", written):
-        raise UsageError(f"{key}: {written!r} is no length of time: write one such as 1m30s")
+        raise UsageError(f"{key}: {written!r} is not a valid duration: use a form such as 1m30s")
     return sum(float(number) * UNITS[unit] for number, unit in re.findall(part, written))
 
 
@@ -242,7 +242,7 @@ def _obstacle_of(volume: Volume) -> str:
         return f"volumes: nothing can be mounted at {volume.target} in the simulator"
     is_special = os.path.exists(source) and not os.path.isfile(source) and not os.path.isdir(source)
     if volume.kind == "bind" and (is_special or source.endswith(".sock")):
-        return f"volumes: {source} leads outside the run, which cannot be reached"
+        return f"volumes: {source} is a socket or special file outside the simulator, so it is unreachable"
     return ""
 
 
@@ -267,7 +267,7 @@ def _secrets(keys: Keys, top: Mapping[str, Any], folder: Path, variables: Mappin
             elif text is not None:
                 yield Volume("text", text, target)
             else:
-                raise UsageError(f"{key}: {each.source} has no content here: give it a `file` that exists")
+                raise UsageError(f"{key}: {each.source} has no content: set `file` to an existing file")
 
 
 def _aliases(name: str, networks: Sequence[Network], top: Mapping[str, Any]) -> Iterator[str]:

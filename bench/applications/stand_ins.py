@@ -44,7 +44,7 @@ def stand_in(service: Service) -> Image:
     if name in SERVERS and _PUBLISHERS.fullmatch(publisher + slash):
         program, port, volume = SERVERS[name]
         return Image(
-            origin=f"the installed {program} in place of the image {service.image}",
+            origin=f"the installed {program} instead of the image {service.image}",
             entrypoint=("/bin/sh", str(ENTRY_POINTS / ("postgres.sh" if name == "postgres" else "server.sh")), program),
             working_dir=volume,
             user="nobody",
@@ -54,10 +54,10 @@ def stand_in(service: Service) -> Image:
             stop_signal=signal_of("INT" if name == "postgres" else ""),
         )
     if RUNTIMES.fullmatch(name) and (service.command or service.entrypoint):
-        return Image(origin=f"the programs of this machine in place of the image {service.image}")
+        return Image(origin=f"host programs instead of the image {service.image}")
     raise UsageError(
-        f"image: {service.image} is not here, and no installed program stands for it: "
-        "run `docker compose pull`, or name an archive of `docker save` in x-splitbrain.images"
+        f"image: {service.image} is not available locally, and no installed program can replace it: run `docker "
+        "compose pull`, or list a `docker save` archive in x-splitbrain.images"
     )
 
 
@@ -70,10 +70,12 @@ def program_of(server: str) -> Program:
 def _project(build: Build, working_dir: str) -> Image:
     """A copy of the folder is the working directory. The Dockerfile gives settings and places, but nothing is built."""
     if not os.path.isdir(build.context):
-        raise UsageError(f"build: {build.context} is no folder, and its image is not here: run `docker compose build`")
+        raise UsageError(
+            f"build: {build.context} is not a directory, and no image was built: run `docker compose build`"
+        )
     file = Path(build.context, build.dockerfile)
     text = build.dockerfile_inline or (file.read_text("utf-8-sig", "replace") if file.is_file() else "")
-    plain = image = Image(origin="the programs of this machine, because no image of it was built")
+    plain = image = Image(origin="host programs, because no image was built")
     stages: dict[str, Image] = {}
     stage = ""
     for instruction, argument in _instructions(text):

@@ -67,17 +67,17 @@ def _up_to_closing_brace(text: str) -> tuple[str, str]:
         depth += (letter == "{") - (letter == "}")
         if not depth:
             return text[:place], text[place + 1 :]
-    raise UsageError(f"${{{text} lacks its closing brace: add it, or write $$ for a dollar sign")
+    raise UsageError(f"${{{text} has no closing brace: add it, or write $$ for a dollar sign")
 
 
 def _value_of(inner: str, variables: Mapping[str, str]) -> str:
     found = _BRACED.fullmatch(inner)
     if found is None:
-        raise UsageError(f"${{{inner}}} is no variable: write $$ for a dollar sign")
+        raise UsageError(f"${{{inner}}} is not a valid variable: write $$ for a dollar sign")
     name, sign = found["name"], found["sign"]
     is_set = bool(variables.get(name)) if found["colon"] else name in variables
     if sign == ("+" if is_set else "-"):
         return str(filled(found["word"], variables))
     if sign == "?" and not is_set:
-        raise UsageError(f"set the variable {name}, in the environment or in .env")
+        raise UsageError(f"set the variable {name} in the environment or in .env")
     return variables.get(name, "")

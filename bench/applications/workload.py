@@ -36,7 +36,7 @@ class Successes:
         succeeded = Counter(each.f for each in history.operations if each.outcome == "ok")
         if failed := next((each for each in reversed(history.operations) if not succeeded[each.f]), None):
             return Verdict(
-                self.name, Validity.UNKNOWN, f"{failed.f} never succeeded: {failed.error or 'it did not end'}"
+                self.name, Validity.UNKNOWN, f"{failed.f} never succeeded: {failed.error or 'it did not finish'}"
             )
         return Verdict(
             self.name,

@@ -40,7 +40,7 @@ class Abilities(Struct, frozen=True, kw_only=True):
 def of_processes(test: Test) -> Abilities:
     """The abilities of a world whose servers are processes, on this machine or on hosts."""
     if test.world == "remote":
-        return Abilities(name="the remote world", networks=("loopback", "nftables"), needs_linux=True)
+        return Abilities(name="remote mode", networks=("loopback", "nftables"), needs_linux=True)
     carried = CARRIED.get(test.network, ())
     return Abilities(name=f"--network {test.network}", networks=NETWORKS, carried=carried, needs_linux=True, local=True)
 
@@ -48,28 +48,32 @@ def of_processes(test: Test) -> Abilities:
 def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool) -> None:
     """Raises UsageError unless the world can run here, in the test's network, and keep what is asked for."""
     if keep_data and not able.directories:
-        raise UsageError(f"--keep-data is for servers that are programs: those of {test.system} have no directories")
+        raise UsageError(
+            f"--keep-data applies only to external programs: the servers of {test.system} have no data directories"
+        )
     if keep_data and test.remote is not None:
-        raise UsageError("--keep-data is for servers on this machine: leave it out")
+        raise UsageError("--keep-data applies only to servers on this machine: remove the option")
     require_platform(able, test)
     if (test.world == "remote") != (test.remote is not None):
-        raise UsageError("hosts (--host, --hosts) and --world remote need each other")
+        raise UsageError("--mode remote and --host (or --hosts) must be used together")
     if test.network not in NETWORKS:
-        raise UsageError(f"no network named {test.network!r}: there are {', '.join(NETWORKS)}")
+        raise UsageError(f"unknown network {test.network!r}: choose from {', '.join(NETWORKS)}")
     if test.network not in able.networks:
-        raise UsageError(f"--network {test.network} is for --world local: the {test.world} world has its own")
+        raise UsageError(f"--network {test.network} requires --mode real: {able.name} has its own network")
     if test.upgrade and not (able.database and able.local):
-        raise UsageError("--upgrade is for real servers that Splitbrain starts on this machine: leave it out")
+        raise UsageError(
+            "--upgrade applies only to external servers that Splitbrain starts on this machine: remove the option"
+        )
     if capture and not able.traced and not (able.local and test.network in CAPTURING):
-        raise UsageError(f"--pcap: {able.name} has no packets: use --world local --network {' or '.join(CAPTURING)}")
+        raise UsageError(
+            f"--pcap: {able.name} does not support packet capture: use --mode real --network {' or '.join(CAPTURING)}"
+        )
 
 
 def require_platform(able: Abilities, test: Test) -> None:
     """Raises UsageError if the world needs Linux, and this is another system."""
     if able.needs_linux and not sys.platform.startswith("linux"):
-        raise UsageError(
-            f"--world {test.world} starts processes, which needs Linux, and this is {sys.platform}: {ELSEWHERE}"
-        )
+        raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {ELSEWHERE}")
 
 
 def require_families(able: Abilities, test: Test, families: Collection[str]) -> None:
@@ -77,21 +81,25 @@ def require_families(able: Abilities, test: Test, families: Collection[str]) -> 
     packets = [family for family in PACKETS if family in families and family not in able.carried]
     if packets:
         networks = " or ".join(name for name in NETWORKS if CARRIED[name].issuperset(packets))
-        raise UsageError(f"faults: {able.name} cannot do {', '.join(packets)}: use --world local --network {networks}")
+        raise UsageError(
+            f"faults: {able.name} does not support {', '.join(packets)}: use --mode real --network {networks}"
+        )
     processes = [family for family in PROCESSES if family in families]
     if processes and not able.local:
-        raise UsageError(f"faults: {able.name} has no processes here: use --world local for {', '.join(processes)}")
+        raise UsageError(f"faults: {able.name} has no local processes: use --mode real for {', '.join(processes)}")
     if able.database and "links.hold" in families and "links.hold" not in able.carried:
         raise UsageError(
-            f"faults: {able.name} cannot hold data: use --world local with --network namespaces or proxies"
+            f"faults: {able.name} does not support links.hold: use --mode real with --network namespaces or proxies"
         )
     if "members" in families and not (able.database and able.local):
-        raise UsageError("faults: members is for real servers that Splitbrain starts on this machine: leave it out")
+        raise UsageError(
+            "faults: members applies only to external servers that Splitbrain starts on this machine: remove it"
+        )
     if "upgrade" in families and not test.upgrade:
-        raise UsageError("faults: upgrade needs two versions: give --upgrade OLD:NEW")
+        raise UsageError("faults: upgrade needs two versions: pass --upgrade OLD:NEW")
     disks = [family for family in (*DISKS, "power", "corruption") if family in families]
     if disks and not able.database:
-        raise UsageError(f"faults: {', '.join(disks)} is for real servers: use families of disk.* here")
+        raise UsageError(f"faults: {', '.join(disks)} applies only to external servers: use the disk.* faults instead")
 
 
 def require_not_lacking(able: Abilities, names: Collection[str]) -> None:

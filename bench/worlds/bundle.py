@@ -75,7 +75,7 @@ def bundle_of(tests: Sequence[Test], further: Iterable[OwnFile] = ()) -> Bundle:
     """Pack the project files that these tests use. Raises UsageError if they are too large or cannot be read."""
     for pattern in (pattern for test in tests for pattern in test.include.split(",")):
         if pattern and not any(included(pattern)):
-            raise UsageError(f"--include {pattern}: no file matches: paths start at the working directory")
+            raise UsageError(f"--include {pattern}: no file matches: paths are relative to the working directory")
     used = {file for test in tests for file in own_files(test)}.union(further)
     files = [file for file in used if is_in_project(file.path)]
     paths = sorted({Path(os.path.abspath(file.path)) for file in files})
@@ -112,7 +112,7 @@ def read_manifest(source: Path | io.BytesIO) -> Manifest:
     if manifest.format > FORMAT:
         raise UsageError(f"{source}: the bundle has format {manifest.format}: upgrade Splitbrain")
     if os.path.isabs(manifest.working_directory) or ".." in Path(manifest.working_directory).parts:
-        raise UsageError(f"{source}: its working directory lies outside the bundle: download it again")
+        raise UsageError(f"{source}: its working directory is outside the bundle: download it again")
     return manifest
 
 
@@ -137,7 +137,7 @@ def _require_within_limit(paths: Sequence[Path]) -> None:
     if (total := sum(sizes.values())) > SIZE_LIMIT:
         largest = max(sizes, key=sizes.__getitem__)
         raise UsageError(
-            f"the bundle would have {total / MIB:,.0f} MiB, and the limit is {SIZE_LIMIT // MIB} MiB: reduce "
+            f"the bundle would be {total / MIB:,.0f} MiB, but the limit is {SIZE_LIMIT // MIB} MiB: reduce "
             f"{os.path.relpath(largest)} ({sizes[largest] / MIB:,.0f} MiB), or install it on the PATH of each machine"
         )
 

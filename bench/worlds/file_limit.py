@@ -2,7 +2,7 @@
 
 import errno
 
-OUT_OF_FILES = "too few file descriptors: raise the limit, as with `ulimit -n 4096`, and try again"
+OUT_OF_FILES = "too few file descriptors: raise the limit, for example with `ulimit -n 4096`, and try again"
 
 
 def out_of_files(error: BaseException) -> bool:

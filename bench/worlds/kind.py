@@ -65,7 +65,7 @@ class WorldKind:
     inspect: Callable[[Setting], AbstractContextManager[InspectedWorld]] | None = None
     """Opens a world whose nodes are objects of this process: monitors watch them, and their steps can be recorded."""
     can_be_simulated: bool = False
-    """Whether the user is told after a failure that the same test runs with `--world simulated`."""
+    """Whether the user is told after a failure that the same test runs with `--mode simulated`."""
     own_faults: OwnFaults | None = None
     implied: tuple[str, ...] = ()
     """The options of a test that the system's name decides here, and that a command must leave out."""

@@ -96,7 +96,7 @@ OLDEST_DRIVERS: Final[Mapping[str, tuple[str, str]]] = {
 def adapter_named(name: str) -> "Database":
     """The adapter of a bundled database. Raises UsageError if there is none, or if its driver is missing."""
     if name not in DATABASES:
-        raise UsageError(f"Group(database={name!r}): no such database is bundled: choose among {', '.join(DATABASES)}")
+        raise UsageError(f"Group(database={name!r}): no such database is bundled: choose from {', '.join(DATABASES)}")
     if missing := missing_driver(name):
         raise UsageError(f"{name} {missing}")
     adapter: Database = resolve(DATABASES[name].system).database

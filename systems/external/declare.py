@@ -122,7 +122,7 @@ def server_name(group: str, number: int) -> str:
 def _require_sense(database: Database) -> None:
     given: object = database
     if not isinstance(given, Database):
-        raise UsageError(f"external() was given {given!r:.80}: give an object of a subclass of splitbrain.Database")
+        raise UsageError(f"external() got {given!r:.80}: pass an instance of a splitbrain.Adapter subclass")
     whose = type(database).__name__
     for field in ("refused", "unknown"):
         kinds = getattr(database, field)
@@ -130,36 +130,38 @@ def _require_sense(database: Database) -> None:
             isinstance(k, type) and issubclass(k, Exception) for k in kinds
         ):
             raise UsageError(
-                f"{whose}.{field} is {kinds!r:.80}: give a tuple of exception classes, as in (DriverError,)"
+                f"{whose}.{field} is {kinds!r:.80}: use a tuple of exception classes, as in (DriverError,)"
             )
     groups: object = database.groups
     if not isinstance(groups, Mapping) or not all(isinstance(each, Group) for each in groups.values()):
-        raise UsageError(f"{whose}.groups is {groups!r:.80}: give groups by name, as in {{'gateway': Group(2)}}")
+        raise UsageError(f"{whose}.groups is {groups!r:.80}: use a dictionary of groups, as in {{'gateway': Group(2)}}")
     for name, group in groups.items():
         if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]*", str(name)):
-            advice = "begin with a letter, and go on with letters, digits, `_`, `-` or `.`"
-            raise UsageError(f"{whose}.groups: {name!r} cannot name servers: {advice}")
+            advice = "start with a letter, followed by letters, digits, `_`, `-` or `.`"
+            raise UsageError(f"{whose}.groups: {name!r} is not a valid group name: {advice}")
         if name == "c":
-            raise UsageError(f"{whose}.groups: 'c' cannot name servers, because c1 is a client: choose another name")
+            raise UsageError(
+                f"{whose}.groups: 'c' is not a valid group name, because c1 is a client: choose another name"
+            )
         if group.servers is not None and (type(group.servers) is not int or group.servers < 1):
-            raise UsageError(f"{whose}.groups: {name} has {group.servers!r} servers: give 1 or more")
+            raise UsageError(f"{whose}.groups: {name} has {group.servers!r} servers: use 1 or more")
         _require_settings(f"{whose}.groups: {name}", group)
     for name in groups.keys() & deploy(1, None, groups).servers.keys():
         raise UsageError(f"{whose}.groups: {name} is also the name of a server of another group: rename one")
     if groups and not any(group.clients for group in groups.values()) and not defines(database, "checks"):
-        raise UsageError(f"{whose}.groups: clients have no server to ask: set clients=True in one group")
+        raise UsageError(f"{whose}.groups: clients have no server to connect to: set clients=True in one group")
     _require_checks(f"{whose}.checks", database.checks() if callable(database.checks) else None)
 
 
 def _require_settings(whose: str, group: Group) -> None:
     if group.restart not in ("no", "always", "on-failure"):
-        raise UsageError(f'{whose} has restart={group.restart!r}: give "no", "always" or "on-failure"')
+        raise UsageError(f'{whose} has restart={group.restart!r}: use "no", "always" or "on-failure"')
     if isinstance(group.hosts, str) or not all(re.fullmatch(r"[\w.-]+", str(each)) for each in group.hosts):
-        raise UsageError(f'{whose} has hosts={group.hosts!r:.80}: give a tuple of host names, as in ("web-api",)')
+        raise UsageError(f'{whose} has hosts={group.hosts!r:.80}: use a tuple of host names, as in ("web-api",)')
     if group.database is not None and not isinstance(group.database, Database):
-        raise UsageError(f'{whose} has database={group.database!r:.80}: give a name such as "redis", or an adapter')
+        raise UsageError(f'{whose} has database={group.database!r:.80}: use a name such as "redis", or an adapter')
     if group.database is not None and group.database.groups:
-        raise UsageError(f"{whose} is a database with groups of its own, which is not supported: declare them here")
+        raise UsageError(f"{whose} is a database with its own groups, which is not supported: declare them here")
 
 
 def _require_checks(whose: str, checks: object) -> None:

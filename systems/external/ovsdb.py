@@ -227,9 +227,9 @@ def _run(*command: str) -> None:
 
 system = external(
     "ovsdb",
-    "the database of Open vSwitch, on Raft",
+    "Raft-based database of Open vSwitch",
     Ovsdb(),
-    note="a majority of servers must be up and connected; reads that write nothing are answered by one server alone",
+    note="a majority of servers must be up and connected; read-only transactions are served by a single server",
     workloads=("register", "set"),
     options={"reads": ("with-write", "local")},
 )

@@ -106,11 +106,13 @@ def _settings(site: Site) -> dict[str, Any]:
 
 system = external(
     "patroni",
-    "PostgreSQL with streaming replication, failed over by Patroni on etcd",
+    "PostgreSQL with streaming replication and failover by Patroni and etcd",
     Patroni(),
-    note="a majority of servers must be up and connected; with asynchronous replication a failover may lose the last "
-    "transactions; with synchronous replication it may lose some that others have read but nobody was told of: those "
-    "whose connection broke while they waited for a replica, as Patroni documents",
+    note=(
+        "a majority of servers must be up and connected; with asynchronous replication a failover may lose the last "
+        "transactions; with synchronous replication it may lose unacknowledged transactions that others have already "
+        "read, if their connection broke while waiting for a replica, as Patroni documents"
+    ),
     workloads=("register", "bank", "set"),
     options={"replication": ("sync", "async"), "isolation": tuple(ISOLATION), **DRIVER},
     tempo=40.0,

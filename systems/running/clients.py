@@ -25,7 +25,7 @@ def client_named(name: str, directory: str = "") -> ClusterClient:
     if ":" in name:
         return OwnClient(name, directory)
     if name not in ALIASES:
-        raise UsageError(f"there is no client {name!r}: choose one of {', '.join(CLIENTS)}, or give module:Class")
+        raise UsageError(f"unknown client {name!r}: choose from {', '.join(CLIENTS)}, or use module:Class")
     if missing := missing_driver(ALIASES[name]):
         raise UsageError(f"{name} {missing}")
     client: ClusterClient = resolve(CLIENTS[ALIASES[name]])

@@ -23,7 +23,9 @@ def project_of(path: Path, containers: Sequence[Container], name: str) -> list[C
     ours = [each for each in containers if path.resolve() in map(Path.resolve, files_of(each))]
     running = sorted({each.label("project") for each in ours if each.runs})
     if not running:
-        raise UsageError(f"no container of this file runs: start them with `docker compose -f {path.name} up -d`")
+        raise UsageError(
+            f"none of this file's containers are running: start them with `docker compose -f {path.name} up -d`"
+        )
     if name not in running and (name or len(running) > 1):
         projects = f"the project{'s' * (len(running) > 1)} {' and '.join(running)}{name and f', not as {name}'}"
         raise UsageError(f"it runs as {projects}: choose one, as in COMPOSE_PROJECT_NAME={running[-1]}")
@@ -62,7 +64,7 @@ def extension_of(engine: Engine, files: Sequence[Path], variables: str = "") -> 
     printed = engine.ask("compose", *options, "config", "--format", "json")
     extension = json.loads(printed.replace(b"$$", b"$")).get(EXTENSION) or {}  # Compose doubles each dollar sign
     if not isinstance(extension, dict):
-        raise UsageError(f"{EXTENSION} must have keys and values, as a cluster file has")
+        raise UsageError(f"{EXTENSION} must be a mapping with the keys of a cluster file")
     return split_extension(extension)[1]
 
 

@@ -141,7 +141,7 @@ def _of_services(occupied: Mapping[str, Occupied], services: object) -> dict[str
     names = {name: (name, each.container.label("service")) for name, each in occupied.items()}
     known = sorted({name for pair in names.values() for name in pair})
     if not isinstance(services, list) or any(name not in known for name in services):
-        raise UsageError(f"`services` must be a list of services that run: there are {', '.join(known)}")
+        raise UsageError(f"`services` must be a list of running services: choose from {', '.join(known)}")
     return {name: each for name, each in occupied.items() if any(word in services for word in names[name])}
 
 
@@ -177,9 +177,9 @@ def _of_targets(engine: Engine, targets: Mapping[str, str], everyone: Mapping[st
         fitting = [each for name, each in everyone.items() if name == target or each.is_called(target)]
         if not fitting:
             known = (
-                f"there are {', '.join(everyone)}" if everyone else "is it started, and has its project another name?"
+                f"found {', '.join(everyone)}" if everyone else "check that it is running, and check its project name"
             )
-            raise UsageError(f"the engine has no container of {target} ({known})")
+            raise UsageError(f"the engine has no container for {target} ({known})")
         servers[node] = fitting[0]
     others = _occupied(engine, {name: each for name, each in everyone.items() if each not in servers.values()})
     beside = {name: each.container for name, each in others.items() if not each.runs(PROXIES)}  # clients may need them
@@ -203,7 +203,7 @@ def _found(
         ended=tuple(ended),
     )
     failed = ", ".join(name for name, each in ended.items() if each.described["State"]["ExitCode"])
-    notes = (f"{failed}: it has failed or was killed; if it is a server, start it before the test",) if failed else ()
+    notes = (f"{failed}: it failed or was killed; if it is a server, start it before the test",) if failed else ()
     return Found(
         containers,
         refusals_of(servers),
@@ -219,7 +219,7 @@ def _container_through(engine: Engine, recipe: str, target: str) -> Container:
     printed = output_of((*SHELL, f"{engine.line} container inspect {names}"), cwd=engine.shell_in)
     described = json.loads(printed or "[]")
     if len(described) != 1:
-        raise UsageError(f"{target} names {len(described)} containers")
+        raise UsageError(f"{target} matches {len(described)} containers")
     return Container(described[0])
 
 

@@ -33,8 +33,8 @@ WORKLOADS: Final = ("register", "readers", "objects", "set", "bank", "queue", *T
 """The workloads that touch nothing outside the run's own data. Compaction, for example, would."""
 OF_DRIVERS: Final = ("application_name", "connect_timeout", "target_session_attrs", "heartbeat", "charset")
 """Parameters that applications have in their URLs, and that a test does not need."""
-UNSEEN: Final = "Splitbrain cannot see whether the servers come back with their data"
-OWN_KILL: Final = "Splitbrain cannot tell what the file's own commands kill and start do to the data"
+UNSEEN: Final = "Splitbrain cannot tell whether the servers restart with their data"
+OWN_KILL: Final = "Splitbrain cannot tell what the custom kill and start commands do to the data"
 
 
 class _File(msgspec.Struct, kw_only=True):
@@ -90,7 +90,7 @@ def cluster_of(name: str) -> RunningCluster:
         try:
             return _cluster(name, Path.cwd(), _url(name))
         except UsageError as error:  # the URL is not quoted, because a password may be in the wrong place
-            raise UsageError(f"the URL cannot be used: {error}") from None
+            raise UsageError(f"invalid URL: {error}") from None
     file, _, choice = (name, "", "") if name.lower().endswith((".toml", ".yaml", ".yml")) else name.rpartition("#")
     text, path = read_text(Path(file)), Path(os.path.abspath(file))
     try:
@@ -233,7 +233,7 @@ def _nodes(given: Mapping[str, str], client: ClusterClient) -> dict[str, Address
     nodes: dict[str, Address] = {}
     for name, text in given.items():
         if name in (*COMMON, *_File.__struct_fields__) or is_secret(name):
-            raise UsageError(f"{name} is among the nodes: move it above the line [nodes]")
+            raise UsageError(f"{name} is in the [nodes] table: move it above that table")
         try:
             address = address_of(text, client.port)
         except UsageError as error:
@@ -247,14 +247,14 @@ def _nodes(given: Mapping[str, str], client: ClusterClient) -> dict[str, Address
 def _options(given: Mapping[str, object], known: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
     for name, value in given.items():
         if name not in known:
-            raise UsageError(f"there is no option {name!r}: there are {', '.join(known) or 'none'}")
+            raise UsageError(f"unknown option {name!r}: choose from {', '.join(known) or 'none'}")
         if str(value) not in known[name]:
-            raise UsageError(f"the option {name} is {' or '.join(known[name])}, not {value!r}")
+            raise UsageError(f"option {name} must be {' or '.join(known[name])}, not {value!r}")
     return {name: str(value) for name, value in given.items()}
 
 
 def _time(name: str, given: object) -> int:
     length = nanoseconds(str(given))
     if length < SECOND:
-        raise UsageError(f'{name} is {given!r}: give at least a second, as in "10s"')
+        raise UsageError(f'{name} is {given!r}: use at least one second, as in "10s"')
     return length

@@ -253,7 +253,7 @@ def output_of(command: Iterable[str], excused: str = "", **how: Any) -> bytes:
     except OSError as error:
         raise UsageError(f"{words[0]} cannot be run: {error.strerror}: install it, or put it on the PATH") from None
     except subprocess.TimeoutExpired:
-        raise UsageError(f"{shown(words)} did not end within {PATIENCE} s") from None
+        raise UsageError(f"{shown(words)} did not finish within {PATIENCE} s") from None
     message = " ".join(ended.stderr.decode(errors="replace").split())
     if ended.returncode and not (excused and excused in message.lower()):
         raise UsageError(f"{shown(words)} failed: {message[-300:]}")

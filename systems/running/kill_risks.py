@@ -52,14 +52,14 @@ def worst(risks: Iterable[Risk | None]) -> Risk | None:
 
 def _lost_containers(server: Container, running: Sequence[Container]) -> Iterator[str]:
     if server.host.get("AutoRemove"):
-        yield "was started with --rm, so a kill would remove it for good"
+        yield "was started with --rm, so a kill would remove it permanently"
     if "com.docker.swarm.task.id" in (server.config.get("Labels") or {}):
-        yield "is a task of Swarm, which would replace it by a new container after a kill"
+        yield "is a Swarm task, so a kill would replace it with a new container"
     for other in running:
         if server.is_called(other.network_owner):
-            yield f"shares its network with {other.name}, which would lose it for good by a kill"
+            yield f"shares its network with {other.name}, which would lose it permanently after a kill"
         if server.is_called(other.owner("PidMode")):
-            yield f"shares its processes with {other.name}, which a kill would end too"
+            yield f"shares its PID namespace with {other.name}, which would be killed too"
 
 
 def _lost_files(server: Container, data: Sequence[str], in_memory: Sequence[str]) -> Iterator[str]:
@@ -78,13 +78,13 @@ def _changes(server: Container, running: Sequence[Container]) -> Iterator[str]:
     """What may be different after the container's next start."""
     for other in running:
         if server.is_called(other.owner("IpcMode")):
-            yield f"shares its memory with {other.name}, and would not after a kill"
+            yield f"shares its memory with {other.name}, and a kill would break that sharing"
     bindings = [each for some in (server.host.get("PortBindings") or {}).values() for each in some or ()]
     if server.host.get("PublishAllPorts") or any(not each["HostPort"].lstrip("0").isdecimal() for each in bindings):
-        yield "would come back at another port, because the engine chooses it"
+        yield "would restart on a different port, because the engine chooses it"
     for name, network in server.networks.items():
         if network.get("IPAddress") and not _keeps_address(server, network, running):
-            yield f"may come back at another address than {network['IPAddress']} in the network {name}"
+            yield f"may restart with an address other than {network['IPAddress']} in the network {name}"
 
 
 def _keeps_address(server: Container, network: Mapping[str, Any], running: Sequence[Container]) -> bool:

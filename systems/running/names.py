@@ -35,7 +35,7 @@ def public(name: str) -> str:
     if url is None:
         return name
     if "://" in (url["login"] or ""):
-        raise UsageError("the URL cannot be used: give one scheme and one login, then the hosts with commas")
+        raise UsageError("invalid URL: use one scheme and one login, followed by comma-separated hosts")
     user, colon, password = (url["login"] or "").partition(":")
     place, _, query = url["rest"].partition("?")
     parameters = [pair.partition("=")[::2] for pair in query.split("&") if pair]

@@ -17,6 +17,6 @@ def refusals_of(servers: Mapping[str, Container]) -> dict[str, str]:
 
 def _against_cut(server: Container) -> Iterator[str]:
     if server.on_host:
-        yield "uses the network of the host, whose firewall Splitbrain leaves alone"
+        yield "uses the host network, and Splitbrain does not change the host's firewall"
     if server.network_owner:
         yield "uses the network of another container"

@@ -23,7 +23,7 @@ class OwnClient(ClusterClient):
     """
 
     data = "keys {prefix}_*"
-    settings = {"database": "passed to the class", "prefix": "text before the run's own prefix"}
+    settings = {"database": "passed to the class", "prefix": "prepended to the run's key prefix"}
 
     def __init__(self, name: str, directory: str) -> None:
         if directory not in sys.path:
@@ -31,7 +31,7 @@ class OwnClient(ClusterClient):
         try:
             self._own = resolve_name(name)()
         except Exception as error:
-            raise UsageError(f"client {name} cannot be made: {type(error).__name__}: {error}") from error
+            raise UsageError(f"client {name} cannot be constructed: {type(error).__name__}: {error}") from error
         if not hasattr(self._own, "connect"):
             raise UsageError(f"client {name} has no method connect(site): see docs/how-to/your-cluster.md")
         self.removes = hasattr(self._own, "remove")

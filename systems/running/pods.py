@@ -29,5 +29,5 @@ def pod_risk(ways: Mapping[str, tuple[str, str]], directory: Path) -> Risk:
     for node, (recipe, target) in ways.items():
         pod = json.loads(output_of((*SHELL, f"{recipe} get pod {target} --output=json"), cwd=directory))
         if pod.get("kind") == "Pod" and not pod["metadata"].get("ownerReferences"):
-            return Risk(f"the pod of {node} has no owner, so a kill would delete it for good", is_certain=True)
+            return Risk(f"the pod of {node} has no owner, so a kill would delete it permanently", is_certain=True)
     return Risk("a deleted pod loses all files that are not on a persistent volume")

@@ -125,7 +125,7 @@ def filled(template: str, values: Mapping[str, object]) -> str:
 
 def _with_own(of_recipe: Mapping[str, str], own: Mapping[str, str], placeholders: tuple[str, ...]) -> dict[str, str]:
     if unknown := sorted(own.keys() - VERBS):
-        raise UsageError(f"there is no command {unknown[0]!r}: there are {', '.join(VERBS)}")
+        raise UsageError(f"unknown command {unknown[0]!r}: choose from {', '.join(VERBS)}")
     commands = {**of_recipe, **{verb: text.strip() for verb, text in own.items()}}
     commands = {verb: text for verb, text in commands.items() if text or verb == "start"}
     if "start" not in commands and "kill" not in own:
@@ -162,7 +162,8 @@ def _tool(recipe: str) -> re.Match[str]:
     if not (tools := list(_TOOL.finditer(recipe))):
         known = f"docker compose, {', '.join(RECIPES)}"
         raise UsageError(
-            f"there is no recipe {recipe!r}: there are {known}; a wrapper needs such a name, as ./bin/docker"
+            f"unknown recipe {recipe!r}: choose from {known}; a wrapper script must have one of these names, as in "
+            "./bin/docker"
         )
     return [tools[0], *(each for each in tools[1:] if not _OPTION.search(recipe[: each.start()]))][-1]
 

@@ -58,8 +58,8 @@ def client_for(containers: Sequence[Occupied], choice: str) -> str:
         kinds -= {"etcd", "zookeeper"}  # Patroni keeps its leader there
     found = sorted(kinds - {*LAST_CHOICES} or kinds)
     if len(found) != 1:
-        problem = f"it has {' and '.join(found)}" if found else f"no container runs one of {', '.join(CLIENTS)}"
-        raise UsageError(f"{problem}: add the client to the file's name, as in compose.yaml#{[*found, 'etcd'][0]}")
+        problem = f"found {' and '.join(found)}" if found else f"no container runs one of {', '.join(CLIENTS)}"
+        raise UsageError(f"{problem}: append the client to the file name, as in compose.yaml#{[*found, 'etcd'][0]}")
     return found[0]
 
 
@@ -75,7 +75,7 @@ def servers_among(containers: Mapping[str, Occupied], client: str) -> list[str]:
         or [name for name, each in possible.items() if each.has_image_of(client) or port in each.container.published]
     )
     if not found:
-        raise UsageError(f"no container runs a server of {client}: start one, or add `nodes` to x-splitbrain")
+        raise UsageError(f"no container runs {client}: start one, or add `nodes` to x-splitbrain")
     return found
 
 

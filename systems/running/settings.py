@@ -12,13 +12,13 @@ from splitbrain.errors import UsageError
 from ..external.cluster_client import ClusterClient
 
 COMMON: Final = {
-    "user": "name of the user",
-    "password": "password of the user; never stored or shown",
+    "user": "user name",
+    "password": "password; never stored or shown",
     "password_file": "file that contains the password",
     "tls": "off; on; ca (the host name is not verified); unverified; prefer (PostgreSQL and MariaDB, their default)",
-    "ca": "file with the certificates to trust, in place of the system's; implies tls=on",
-    "cert": "file with the client's certificate; implies tls=on",
-    "key": "file with the key of the client's certificate",
+    "ca": "CA certificate file to trust instead of the system's certificates; implies tls=on",
+    "cert": "client certificate file; implies tls=on",
+    "key": "private key file for the client certificate",
 }
 SYNONYMS: Final = {"sslmode": "tls", "sslrootcert": "ca", "sslcert": "cert", "sslkey": "key", "dbname": "database"}
 TLS_MODES: Final = {
@@ -45,8 +45,8 @@ def settings_of(
     chosen = {SYNONYMS.get(name, name): value for name, value in given.items() if value}
     if unknown := sorted(chosen.keys() - known):
         close = get_close_matches(unknown[0], (*known, *others), 1)
-        hint = f"did you mean {close[0]}?" if close else f"there are {', '.join(known)}"
-        raise UsageError(f"there is no setting {unknown[0]!r}: {hint}")
+        hint = f"did you mean {close[0]}?" if close else f"choose from {', '.join(known)}"
+        raise UsageError(f"unknown setting {unknown[0]!r}: {hint}")
     settings = _from_environment(client) | chosen
     for name in settings.keys() & FILES:
         settings[name] = str((directory if name in chosen else Path.cwd()) / os.path.expanduser(settings[name]))
@@ -79,7 +79,7 @@ def tls_context(settings: Mapping[str, str]) -> ssl.SSLContext | None:
             context.load_cert_chain(settings["cert"], settings.get("key"), password="")
     except OSError as error:
         files = ", ".join(f"{name}={settings[name]}" for name in ("ca", "cert", "key") if name in settings)
-        raise UsageError(f"{files}: {error.strerror}: give PEM files without a passphrase") from None
+        raise UsageError(f"{files}: {error.strerror}: use PEM files without a passphrase") from None
     return context
 
 

@@ -110,7 +110,7 @@ def _etcd(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
     if setting("force-new-cluster") not in (None, "false"):
         return Storage(folders, Risk("has --force-new-cluster, so it would leave its cluster after a kill", True))
     if setting("config-file"):
-        return Storage(folders, Risk("has its settings in a file, so the place of its data is not known"))
+        return Storage(folders, Risk("is configured by a file, so its data directory is unknown"))
     return Storage(folders, witnesses=[f"{data}/member/snap", folders[1]])
 
 
@@ -138,7 +138,7 @@ def _early_commits(engine: Engine, server: Container, program: str, folder: str)
         of_files = engine.ask("exec", server.id, program, "-C", "synchronous_commit", *files)
         of_roles = engine.ask("exec", server.id, "cat", f"{folder}/{_ROLE_SETTINGS}")
     except UsageError:
-        return Risk("does not show its setting synchronous_commit, so a kill may lose its newest commits")
+        return Risk("does not report its synchronous_commit setting, so a kill may lose its newest commits")
     setting = flags.get("synchronous_commit", of_files.decode(errors="replace").strip())
     if re.search(rb"(?i)synchronous_commit=(off|false|no|0)", f"synchronous_commit={setting}".encode() + of_roles):
         return Risk("has synchronous_commit=off, so a kill may lose its newest commits")
@@ -150,12 +150,12 @@ def _mariadb(engine: Engine, server: Container, words: Sequence[str]) -> Storage
     try:
         of_files = engine.ask("exec", server.id, words[0], *files, "--print-defaults").decode(errors="replace").split()
     except UsageError:
-        return Storage((), Risk("does not show its settings, so it may not start again after a kill"))
+        return Storage((), Risk("does not report its settings, so it may not start again after a kill"))
     options = [*of_files, *words]
     folders = [flags_of(options).get("--datadir", "/var/lib/mysql")]
     if _NEW_GALERA.search(" ".join(options)):
         return Storage(folders, _founds_galera())
-    return Storage(folders, Risk("may have tables of the engines MEMORY or MyISAM, which a kill would damage"))
+    return Storage(folders, Risk("may have MEMORY or MyISAM tables, which a kill would damage"))
 
 
 def _mongodb(engine: Engine, server: Container, words: Sequence[str]) -> Storage:

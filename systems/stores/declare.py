@@ -113,7 +113,7 @@ def store(
     _require_valid_templates(adapter, options, groups)
     _require_port(port, groups, bool(localhost_ports))
     if writes_to and writes_to not in (known := [*groups, *deploy(servers, None, groups).servers]):
-        raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose among {', '.join(known)}")
+        raise UsageError(f"store(): writes_to is {writes_to!r:.80}: choose from {', '.join(known)}")
     adapter.ports = (port,) if port else ()
     adapter.localhost_ports = localhost_ports
     adapter.groups = _starting_in_turn(groups) if join or "join" in kinds else groups

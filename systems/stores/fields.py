@@ -94,7 +94,7 @@ def require_known_fields(argument: str, template: object, known: Collection[str]
         raise UsageError(f"store(): {argument}: {error}: double all literal braces, or none") from None
     for name in used:
         if (name.removeprefix("first.") if "first" in known else name) not in known:
-            raise UsageError(f"store(): {argument} has the unknown field {{{name}}}: choose among {', '.join(known)}")
+            raise UsageError(f"store(): {argument} has the unknown field {{{name}}}: choose from {', '.join(known)}")
 
 
 @lru_cache(256)

@@ -377,7 +377,7 @@ def test_a_system_that_fails_to_start_now_and_then_ends_no_series(capsys: pytest
     [
         ("exits", "the code of the system called sys.exit (faulty_systems.py:"),
         ("half_a_character", "client c0 answered ping of operation 0: a string holds half of a surrogate pair"),
-        ("numbers_errors", "the error is a int: give a text"),
+        ("numbers_errors", "the error is a int: pass a string"),
     ],
 )
 def test_1_for_a_system_that_breaks_the_contract(

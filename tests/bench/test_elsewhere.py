@@ -57,4 +57,4 @@ def test_anything_that_needs_linux_is_refused_in_one_line(tmp_path: Path) -> Non
     codes, text = elsewhere(tmp_path, *commands)
     assert codes == [254] * 4, text
     lines = [line for line in text.splitlines() if not line.startswith(("exit ", "running "))]
-    assert ["needs Linux, and this is" in line for line in lines] == [True] * 4, text
+    assert ["needs Linux, but this is" in line for line in lines] == [True] * 4, text

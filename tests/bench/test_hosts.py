@@ -65,9 +65,9 @@ def test_hosts_are_part_of_the_name_of_a_run() -> None:
 @pytest.mark.parametrize(
     ("given", "reason"),
     [
-        ({"world": "remote"}, "need each other"),
-        ({"world": "local", "remote": Remote(hosts=("a",))}, "need each other"),
-        ({"world": "remote", "remote": Remote(hosts=("a",)), "network": "proxies"}, "is for --world local"),
+        ({"world": "remote"}, "must be used together"),
+        ({"world": "local", "remote": Remote(hosts=("a",))}, "must be used together"),
+        ({"world": "remote", "remote": Remote(hosts=("a",)), "network": "proxies"}, "requires --mode real"),
     ],
 )
 def test_hosts_and_the_remote_world_need_each_other(given: dict[str, object], reason: str) -> None:

@@ -154,7 +154,7 @@ def test_the_pattern_leaders_needs_a_service_that_tells_who_leads():
 def test_mistakes_in_leads_are_named():
     with pytest.raises(ContractError, match="`leads` raised KeyError"):
         run(made("raising"))
-    with pytest.raises(UsageError, match="must not wait"):
+    with pytest.raises(UsageError, match="must not block"):
         service("x", standby_service.never, standby_service.Session, leads=standby_service.never)
 
 

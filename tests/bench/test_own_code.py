@@ -75,7 +75,7 @@ def test_a_stall_says_what_ended_a_task_and_where_the_others_wait(tmp_path: Path
 
 @pytest.mark.slow
 def test_servers_at_localhost_are_told_why_they_find_nobody() -> None:
-    with pytest.raises(ContractError, match=r"not ready .* at 127.0.0.1:\d+, but each server has a machine of its own"):
+    with pytest.raises(ContractError, match=r"not ready .* at 127.0.0.1:\d+, but each server has its own machine"):
         run(Test(unmapped, seed=1))
 
 
@@ -87,7 +87,7 @@ def test_ports_of_localhost_lead_to_their_servers(world: str) -> None:
 
 
 def test_ports_must_fit_the_servers() -> None:
-    with pytest.raises(UsageError, match="another number for each of the 3 servers"):
+    with pytest.raises(UsageError, match="a different number for each of the 3 servers"):
         service("few", explained_services.on_one_machine, explained_services.Session, port=(5001, 5001, 5002))
     with pytest.raises(ContractError, match="has ports for 3 servers"):
         run(Test(mapped, servers=2))

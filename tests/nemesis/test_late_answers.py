@@ -71,8 +71,8 @@ def test_a_new_context_for_each_try_corrects_the_planted_bug(monkeypatch: pytest
     ("given", "advice"),
     [
         ({"system": "raft", "faults": "late-answers", "servers": 1}, "--servers 3"),
-        ({"system": "raft", "faults": "power", "beyond_tolerance": True}, "is for real servers"),
-        ({"system": "raft", "upgrade": "a:b"}, "is for real servers"),
+        ({"system": "raft", "faults": "power", "beyond_tolerance": True}, "applies only to external servers"),
+        ({"system": "raft", "upgrade": "a:b"}, "applies only to external servers"),
         ({"system": "etcd", "faults": "late-answers"}, "namespaces or proxies"),
         ({"system": "etcd", "faults": "disk.reorder"}, "use power"),
         ({"system": "etcd", "faults": "upgrade"}, "--upgrade OLD:NEW"),

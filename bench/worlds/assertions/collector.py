@@ -68,7 +68,7 @@ class Collector:
     def note_on(self, error: BaseException) -> None:
         """Name the first broken assertion in an error that ends a run without a result, as when a start fails."""
         if first := min(self._findings.values(), key=lambda each: each.time, default=None):
-            error.add_note(f"before that, {first.node} broke {first.name}: {first.sentence}")
+            error.add_note(f"before that, {first.node} violated {first.name}: {first.sentence}")
 
     def deliver_from(self, server: str) -> Deliver:
         """The function that takes the chunks of this server."""
@@ -101,8 +101,8 @@ class Collector:
         if not self._has_written or any(self._has_written.values()):
             return ""
         return (
-            f"{MAY_BE_LOST}, because the servers opened their files of assertions, but left them empty; "
-            f'write a first line such as {{"started": true}}, and {FLUSH}'
+            f"{MAY_BE_LOST}, because the servers opened their assertion files but left them empty; write a first line "
+            f'such as {{"started": true}}, and {FLUSH}'
         )
 
     def _all_warnings(self) -> Iterator[str]:
@@ -137,7 +137,7 @@ class Collector:
         """A kill may have cut the last line. That is no error, unless a buffer was lost. A whole entry counts."""
         is_cut = bool(self._read(server, bytes(stream.rest), time))
         if is_cut and stream.size % BUFFER == 0:
-            self._doubt(server, f"buffers its file of assertions, so a kill lost its last lines; {FLUSH}")
+            self._doubt(server, f"buffers its assertion file, so a kill lost its last lines; {FLUSH}")
 
     def _read(self, server: str, line: bytes, time: int) -> str:
         """Note the entries of a line. Returns why it cannot be read, or ""."""

@@ -99,16 +99,16 @@ class GrowingFile:
 
     def _begin_again(self) -> None:
         self._forget(
-            "overwrote lines in its file; open the file to append, and if a child process has an SDK "
-            f"too, start it with {VARIABLE}=${VARIABLE}.2"
+            "overwrote lines in its file; open the file in append mode, and if a child process has an SDK too, start "
+            f"it with {VARIABLE}=${VARIABLE}.2"
         )
 
     def _cut(self) -> None:
         """Empty the file, so that it does not fill the disk."""
         ftruncate(self._descriptor, 0)
         if self._guidance > MOST_GUIDANCE:
-            much = f"{MOST_GUIDANCE >> 30} GiB of hints to a fuzzer"
-            advice = "in hot loops, use `always` in place of comparisons such as `always_some`"
+            much = f"{MOST_GUIDANCE >> 30} GiB of fuzzer guidance"
+            advice = "in hot loops, use `always` instead of comparisons such as `always_some`"
         else:
             much = f"{LARGEST >> 20} MiB of assertions and events"
             advice = "write only the first true and the first false result of each assertion, and fewer events"
@@ -168,6 +168,6 @@ class AssertionFiles:
         try:
             self._open[path] = GrowingFile(name, open(path, READ_AND_WRITE), self._deliver)
         except OSError as error:
-            problem = f"has a file of assertions that cannot be opened; {error.strerror}: create it with mode 644"
+            problem = f"has an assertion file that cannot be opened; {error.strerror}: create it with mode 644"
             self._deliver(Chunk(name, is_last=True, problem=problem))
         return path in self._open

@@ -118,7 +118,7 @@ def entries_in(line: str) -> Iterator[Evaluation | Event]:
             raise ValueError("it is not a JSON object")
         line = line[end:]
         if "assert_type" in entry:
-            raise ValueError(f'the assertion must stand inside {{"{ASSERTION}": …}}')
+            raise ValueError(f'the assertion must be wrapped in {{"{ASSERTION}": …}}')
         for name, value in entry.items():
             if name == ASSERTION:
                 yield _evaluation(value)
@@ -144,7 +144,7 @@ def _evaluation(value: object) -> Evaluation:
     try:
         evaluation = msgspec.convert(value, Evaluation)
     except msgspec.ValidationError as error:
-        kinds = "; it is always, sometimes or reachability" if "$.assert_type" in str(error) else ""
+        kinds = "; expected always, sometimes or reachability" if "$.assert_type" in str(error) else ""
         message = value.get("message") if isinstance(value, dict) else None
         which = f"in “{clipped(message, 60)}”, " if isinstance(message, str) else ""
         raise ValueError(f"{which}{error}{kinds}") from None

@@ -130,8 +130,8 @@ class ApplicationWorld(ExternalWorld):
 
     def _why_unfinished(self) -> str:
         if self._unfinished:
-            return f"{next(iter(self._unfinished.values()))} was cut short: raise --timeout or `within`"
-        return "this seed goes from the faults straight to the other checks" if self._ends_with_checks else ""
+            return f"{next(iter(self._unfinished.values()))} timed out: raise --timeout or `within`"
+        return "this seed runs the other checks immediately after the faults" if self._ends_with_checks else ""
 
     def _why(self, server: Server) -> str:
         advice = ". Correct its `ports`, or give its `healthcheck` a longer `start_period`"

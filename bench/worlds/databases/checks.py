@@ -70,7 +70,7 @@ def _may_be_late(check: Check) -> str:
     """Work that waits for a long timeout looks like lost work: RQ's lock of a dead worker lasts 15 minutes."""
     if not (seconds := seconds_of("within", check.within)):
         return ""
-    return f"{check.name} was tried for {seconds:g} s: if a timeout or a lock may last longer, raise `within`"
+    return f"{check.name} was retried for {seconds:g} s: increase `within` if a timeout or lock can last longer"
 
 
 def _words(error: Exception) -> str:

@@ -24,8 +24,8 @@ def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
     words = [[_word(database, word) for word in command] for command in commands if _is_list(command)]
     if len(words) < len(commands):
         raise ContractError(
-            f"{type(database).__name__}.commands gave {given!r:.80}: give a list of commands, each a list of words, "
-            "as in [['redis-server', '--port', '7000']]"
+            f"{type(database).__name__}.commands returned {given!r:.80}: return a list of commands, each a list of "
+            "arguments, as in [['redis-server', '--port', '7000']]"
         )
     return words
 
@@ -51,4 +51,4 @@ def _word(database: Database, word: object) -> str:
         return str(os.fspath(word))
     if isinstance(word, int) and not isinstance(word, bool):
         return str(word)
-    raise ContractError(f"{type(database).__name__}.commands gave {word!r:.80} as a word of a command: give a string")
+    raise ContractError(f"{type(database).__name__}.commands returned {word!r:.80} as a command argument: use a string")

@@ -130,7 +130,7 @@ def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, Answer]:
     site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, 1.0)
     site = replace(site, groups=setup.groups, group_ports=ports_of(database))
     if taken := ", ".join(_taken(site.address, {*database.ports, site.group_ports.get(site.group, 0)} - {0})):
-        problems.append(f"port {taken} is in use: stop that server, or test it as a cluster that already runs")
+        problems.append(f"port {taken} is in use: stop that server, or test it as a running cluster")
     server = LocalServer(database, site, Path(f"{directory}.log"), dying_with_us(), lambda _: None, deliver)
     return server, Answer(problems=problems, words=said)
 

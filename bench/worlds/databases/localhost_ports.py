@@ -23,7 +23,7 @@ def localhost_ports(database: Database, servers: Sequence[str]) -> dict[str, tup
         for port in ports[name]:
             if (owner := owners.setdefault(port, name)) != name:
                 raise UsageError(
-                    f"localhost_ports gives {port} to both {owner} and {name}: list only the first server's ports, "
+                    f"localhost_ports assigns {port} to both {owner} and {name}: list only the first server's ports, "
                     'or those of each server, as in {"n1": (7000, 7001), "n2": (7002, 7003)}'
                 )
     return ports

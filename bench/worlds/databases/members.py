@@ -82,7 +82,7 @@ class Members:
         self._start(server.name)
         while not server.ready:  # many servers give up if a fault keeps them from the others while they join
             if server.up and (code := server.exit_code) is not None:
-                note = f"{server.name} ended {ending(code)} while joining the cluster, and was restarted; see its log"
+                note = f"{server.name} exited {ending(code)} while joining the cluster, and was restarted; see its log"
                 self.notes += [note] * (note not in self.notes)
                 again = self._clock.now + SECOND
                 while self._clock.now < again or server.blocked:

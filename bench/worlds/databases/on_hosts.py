@@ -48,7 +48,9 @@ class OnHosts(Backend):
         assert system.database is not None
         names, hosts = list(deployment.servers), [parse_host(text) for text in dict.fromkeys(test.remote.hosts)]
         if len(hosts) < len(names):
-            raise UsageError(f"each server of {system.name} needs its own host: give {len(names)} hosts, or --servers")
+            raise UsageError(
+                f"each server of {system.name} needs its own host: pass {len(names)} hosts, or lower --servers"
+            )
         if unknown := sorted(dict(test.binaries).keys() - programs_of(system.database).keys()):
             raise UsageError(f"--binary: {system.name} has no program {unknown[0]!r}")
         code = upload_for(test, system)
@@ -123,7 +125,7 @@ class OnHosts(Backend):
         self._versions[name] = ", ".join(answer.words)
         yield from [line.lost] if line.lost else (f"{agent.host}: {problem}" for problem in answer.problems)
         if [*addresses.values()].count(agent.listens) > 1 or ":" in agent.listens:
-            yield f"{agent.host}: its address is {agent.listens}: each host needs an IPv4 address of its own"
+            yield f"{agent.host}: its address is {agent.listens}: each host needs its own IPv4 address"
         if port := ports_of(system.database).get(deployment.groups[name]):
             try:
                 agent.dial(port, CONNECT).close()

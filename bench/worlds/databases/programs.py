@@ -29,7 +29,7 @@ def find(programs: Mapping[str, Program], chosen: Mapping[str, str]) -> dict[str
     """
     unknown = sorted(set(chosen) - set(programs))
     if unknown:
-        raise UsageError(f"--binary: there is no program {unknown[0]!r} to choose: there is {', '.join(programs)}")
+        raise UsageError(f"--binary: unknown program {unknown[0]!r}: choose from {', '.join(programs)}")
     return {name: _found(name, program, chosen.get(name)) for name, program in programs.items()}
 
 
@@ -45,16 +45,14 @@ def chosen_programs(
     name, _, both = upgrade.rpartition("=")
     name = name or next(iter(programs), "")
     if name not in programs:
-        raise UsageError(
-            f"--upgrade: there is no program {name!r} to replace: there is {', '.join(programs) or 'none'}"
-        )
+        raise UsageError(f"--upgrade: unknown program {name!r}: choose from {', '.join(programs) or 'none'}")
     if name in chosen:
-        raise UsageError(f"--upgrade chooses {name} already: leave out --binary {name}={chosen[name]}")
+        raise UsageError(f"--upgrade already selects {name}: remove --binary {name}={chosen[name]}")
     for colon in re.finditer(":", both):  # a choice may have a colon of its own
         with suppress(UsageError, ImportError, ValueError):
             old, new = (_found(name, programs[name], each) for each in (both[: colon.start()], both[colon.end() :]))
             return {**chosen, name: old}, {name: new}
-    raise UsageError(f"--upgrade {upgrade}: give two programs that can be run, as in /opt/old/{name}:/opt/new/{name}")
+    raise UsageError(f"--upgrade {upgrade}: pass two executables, as in /opt/old/{name}:/opt/new/{name}")
 
 
 def versions(programs: Mapping[str, Program], paths: Mapping[str, str]) -> dict[str, str]:
@@ -67,7 +65,7 @@ def misplaced(commands: Sequence[Sequence[str]], directory: Path) -> str:
     in_directory = [command for command in commands if not any(word.startswith("--wd=") for word in command)]
     for word in (word for command in in_directory for word in command[1:]):
         if not Path(word).is_absolute() and os.path.isfile(word) and not (directory / word).exists():
-            return f"{word} is not in the server's directory, where it starts: give {Path(word).absolute()}"
+            return f"{word} is not in the server's working directory: use {Path(word).absolute()}"
     return ""
 
 
@@ -78,13 +76,13 @@ def _found(name: str, program: Program, chosen: str | None) -> str:
         if path is None and Path(chosen).suffix in others and Path(chosen).is_file():
             path = chosen
         if path is None:
-            raise UsageError(f"--binary: {chosen} is not a program that can be run")
+            raise UsageError(f"--binary: {chosen} is not an executable")
         return os.path.abspath(path)
     for place in (name, *program.places, f"scripts:{name}") if program.on_path else program.places:
         found = _inside(place) if ":" in place else _on_path(place) or (place if Path(place).is_file() else None)
         if found:
             return found
-    raise UsageError(f"there is no {name} here: {program.install}, or give --binary {name}=PATH")
+    raise UsageError(f"{name} not found: {program.install}, or pass --binary {name}=PATH")
 
 
 def _on_path(name: str) -> str | None:

@@ -46,4 +46,4 @@ def silence_warning(contacts: Contacts, machines: Mapping[str, int], groups: Map
 def _attempts(server: str, routes: list[Route]) -> str:
     addresses = sorted(route.endpoint for route in routes)
     more = f" and {len(addresses) - NAMED} more" if len(addresses) > NAMED else ""
-    return f"{server} tried {', '.join(addresses[:NAMED])}{more}, where nothing answered"
+    return f"{server} tried {', '.join(addresses[:NAMED])}{more}, but got no response"

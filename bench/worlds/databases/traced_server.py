@@ -32,7 +32,7 @@ T = TypeVar("T")
 
 PATIENCE: Final = 120.0
 """Virtual seconds that the adapter has to make the server's files, or its commands."""
-ONLY_IPV6: Final = "Clients come by IPv4, and a socket at `::` with IPV6_V6ONLY is reached only at ::1"
+ONLY_IPV6: Final = "Clients connect over IPv4, but a socket bound to `::` with IPV6_V6ONLY is reachable only at ::1"
 AFTER_ZEROS: Final = (
     "did not start after a power failure had left zeros at the end of a file, as ext4 does; if it need not survive "
     "that, give it `Tolerance(zeros=False)`, or in a compose file `x-splitbrain: {zeros: false}`"

@@ -263,7 +263,7 @@ class LocalNode:
         except ContractError as error:
             self._failed(error)
         except KeyError:
-            name = f"{src} sent {host.name} something"
+            name = f"{src} sent {host.name} a message"
             self._failed(ContractError(f"{name} for the nested node {path!r} that it does not handle"))
         else:
             self._handle(handler, part.instance, part.context, src, message)

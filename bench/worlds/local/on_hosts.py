@@ -34,7 +34,7 @@ class Hosts:
         assert remote is not None
         hosts = [parse_host(text) for text in dict.fromkeys(remote.hosts)][: len(servers)]
         if not hosts:
-            raise UsageError("--world remote needs hosts: give --host user@host:port, or --hosts FILE")
+            raise UsageError("--mode remote needs hosts: pass --host user@host:port, or --hosts FILE")
         code = upload_for(test, tested)
         self.agents: list[RemoteAgent] = []
         self._temporary = None if logs is not None else Path(tempfile.mkdtemp(prefix="splitbrain-logs-"))
@@ -44,7 +44,7 @@ class Hosts:
             problems += self._unreachable()
             if network == "nftables":
                 problems += self._shared(len(servers) - len(hosts))
-                problems += firewall_problems(self.agents, "leave out --network nftables")
+                problems += firewall_problems(self.agents, "remove --network nftables")
             require_none(problems)
             self._of = {server: self.agents[number % len(hosts)] for number, server in enumerate(servers)}
             self._numbers = {server: number for number, server in enumerate(servers)}
@@ -94,8 +94,8 @@ class Hosts:
                 agent.find_direct_route()
             except OSError:
                 yield (
-                    f"{agent.host}: is reached only through a jump host, but the nodes of this system connect to "
-                    "Splitbrain directly: run it in the hosts' network"
+                    f"{agent.host}: reachable only through a jump host, but the nodes of this system connect to "
+                    "Splitbrain directly: run Splitbrain in the hosts' network"
                 )
 
     def _shared(self, surplus: int) -> Iterator[str]:
@@ -105,17 +105,17 @@ class Hosts:
             here = agent.address == agent.seen_from
             if agent.address and (here or number < surplus or places.count(agent.address) > 1):
                 why = "Splitbrain runs there too" if here else "it has several servers"
-                yield f"{agent.host}: cannot be cut off by nftables: {why}: leave out --network nftables"
+                yield f"{agent.host}: cannot be partitioned with nftables: {why}: remove --network nftables"
 
     def _own_address(self) -> str:
         """The address of this machine that all hosts can be given."""
         seen: dict[str, Host] = {agent.seen_from: agent.host for agent in self.agents}
         if len(seen) > 1:
             (one, first), (other, second), *_ = seen.items()
-            raise UsageError(f"{first} is reached from {one}, {second} from {other}: give hosts in one network")
+            raise UsageError(f"{first} is reached from {one}, {second} from {other}: use hosts on the same network")
         (address,) = seen
         if ":" in address:
-            raise UsageError(f"{seen[address]}: is reached by IPv6, which nodes do not speak: give its IPv4 address")
+            raise UsageError(f"{seen[address]}: Python nodes do not support IPv6: pass the host's IPv4 address")
         return address
 
 

@@ -67,9 +67,11 @@ class LocalWorld(BaseWorld[LeverInjector]):
         machines: Callable[[Sequence[str], Sequence[str]], Machines] | None = None,
     ) -> None:
         if start_of(os.getpid()) is None:
-            raise UsageError("the local world needs Linux with /proc: use --world simulated")
+            raise UsageError("real mode needs Linux with /proc: use --mode simulated")
         if test.system.startswith("__main__:"):
-            raise UsageError(f"{test.system}: servers that are processes import the system: put it in a module")
+            raise UsageError(
+                f"{test.system}: server processes must be able to import the system: define it in a module"
+            )
         self._clock = MonotonicClock(time.monotonic_ns())
         self._test = test
         self._deployment = deployment
@@ -247,7 +249,7 @@ class LocalWorld(BaseWorld[LeverInjector]):
         if self._interrupted:
             raise KeyboardInterrupt
         if not coordinator.complete:
-            raise coordinator.error or ContractError(f"the servers have not started within {PATIENCE:g} s")
+            raise coordinator.error or ContractError(f"the servers did not start within {PATIENCE:g} s")
         for client in clients:
             client.local.meet(
                 {

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from splitbrain.errors import UsageError
 
-HINT = "give --bin ./node, or --bin 'python3 node.py'"
+HINT = "pass --bin ./node, or --bin 'python3 node.py'"
 BUILDS = {"go run": "go build -o node .", "cargo run": "cargo build --release", "dotnet run": "dotnet build"}
 
 
@@ -18,26 +18,27 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
     """The program, by its path or its name, and its arguments: files that are here, and paths that are, are named from
     the root, after a `=` too. Raises UsageError if there is no such program."""
     if set(chosen) != {program}:
-        raise UsageError(f"maelstrom runs a program of yours: {HINT}")
+        raise UsageError(f"maelstrom needs a program to test: {HINT}")
     words = _words_of(chosen[program])
     if not words:
         raise UsageError(f"--bin is empty: {HINT}")
     if (advice := advice_to_build(words)) and not _names_its_sources(words):
-        raise UsageError(f"--bin: each node runs in a directory of its own, which lacks your sources: {advice}")
+        raise UsageError(f"--bin: each node runs in its own directory, without your sources: {advice}")
     path = shutil.which(words[0]) or shutil.which(f"./{words[0]}")
     if path is None and Path(words[0]).is_file():
         raise UsageError(
-            f"--bin: {words[0]} may not be executed: chmod +x {shlex.quote(words[0])}, or put its interpreter before it"
+            f"--bin: {words[0]} is not executable: run chmod +x {shlex.quote(words[0])}, or prefix it with its "
+            "interpreter"
         )
     if path is None:
-        raise UsageError(f"--bin: {chosen[program]} is not a program that can be run: is it there, and executable?")
+        raise UsageError(f"--bin: {chosen[program]} is not an executable: check its path and permissions")
     return [str(Path(path).absolute()), *map(_from_the_root, words[1:])]
 
 
 def advice_to_build(command: Sequence[str]) -> str:
     """What to do in place of a command that builds the program whenever it runs, such as `go run`; else ""."""
     build = BUILDS.get(" ".join([Path(command[0]).name, *command[1:2]]))
-    return f"build it first ({build}), and give the result to --bin" if build else ""
+    return f"build it first ({build}), and pass the executable to --bin" if build else ""
 
 
 def fingerprint(command: Sequence[str]) -> str:
@@ -56,7 +57,7 @@ def _words_of(command: str) -> list[str]:
     try:
         return shlex.split(command)
     except ValueError as error:
-        raise UsageError(f"--bin: {command} cannot be split into words ({str(error).lower()}): {HINT}") from None
+        raise UsageError(f"--bin: {command} cannot be parsed ({str(error).lower()}): {HINT}") from None
 
 
 def _names_its_sources(words: Sequence[str]) -> bool:

@@ -20,15 +20,16 @@ from ..world import World
 from .command import command_of, fingerprint
 
 NO_CLOCKS: Final[dict[str, str]] = dict.fromkeys(
-    CLOCKS, "the bench cannot set the clock of a Maelstrom program in real time; use --world simulated, or pause"
+    CLOCKS, "Splitbrain cannot set the clock of a Maelstrom program in real mode; use --mode simulated, or pause"
 )
 NO_DAMAGE: Final[dict[str, str]] = dict.fromkeys(
     (*STORAGE, *DISKS, "power"),
-    "the bench cannot damage the files of a Maelstrom program in real time; use kill with --world simulated",
+    "Splitbrain cannot corrupt the files of a Maelstrom program in real mode; use kill with --mode simulated",
 )
 NO_POWER: Final[dict[str, str]] = dict.fromkeys(
     (*DISKS, "power"),
-    "this is for servers with an adapter; a kill of a simulated Maelstrom program loses its unsynced writes",
+    "supported only for servers with an adapter; killing a simulated Maelstrom program already loses its unsynced "
+    "writes",
 )
 LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "pn_counter")
 """The workloads that each node must serve by itself, so that there is no failover to wait for."""
@@ -37,9 +38,9 @@ LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "p
 def _fit(system: System, test: Test) -> System:
     system = system.processes or system
     if test.world not in ("local", "simulated"):
-        raise UsageError(f"{system.name} is made of programs: it runs in --world local or simulated")
+        raise UsageError(f"{system.name} consists of external programs: use --mode real or simulated")
     if test.network != "loopback":
-        raise UsageError(f"{system.name} has a network of its own: leave out --network {test.network}")
+        raise UsageError(f"{system.name} has its own network: remove --network {test.network}")
     if test.workload in LEADERLESS:
         return replace(system, fault_model=replace(system.fault_model, failover=0))
     return system
@@ -55,7 +56,7 @@ def _abilities(test: Test) -> Abilities:
 
 
 def _simulated_abilities(test: Test) -> Abilities:
-    return Abilities(name="the simulated world", needs_linux=True, directories=True, lacks=NO_POWER)
+    return Abilities(name="simulated mode", needs_linux=True, directories=True, lacks=NO_POWER)
 
 
 def _simulated_provenance(system: System, test: Test) -> Provenance:

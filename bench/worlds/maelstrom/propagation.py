@@ -33,5 +33,6 @@ class Everywhere:
         times = sorted(max(0, self._missed.get(value, 0) - known) for value, known in self._known.items())
         median, longest = times[len(times) // 2] / SECOND, times[-1] / SECOND
         return (
-            f"{self._what} last missing in a read {median:.3f} s after their acknowledgement, {longest:.3f} s at most"
+            f"{self._what} last missing in a read {median:.3f} s after their acknowledgment (median), {longest:.3f} s "
+            "at most"
         )

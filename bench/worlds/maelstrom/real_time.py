@@ -31,7 +31,7 @@ class RealTimeWorld(MaelstromWorld):
 
     def __init__(self, setting: Setting) -> None:
         if start_of(os.getpid()) is None:
-            raise UsageError("programs are run on Linux only, with /proc")
+            raise UsageError("running Maelstrom programs requires Linux with /proc")
         super().__init__(setting)
         self._clock = MonotonicClock(time.monotonic_ns())
         self._timers = Timers(self._clock)

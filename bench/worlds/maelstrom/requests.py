@@ -85,7 +85,7 @@ def answer(workload: str, op: Invocation, reply: Body) -> Outcome:
     if problem:
         return Outcome(Completed(op.operation, "fail" if op.f in READS else "info", error=problem), problem)
     further = sorted(reply.keys() - kind.fields.keys() - ALWAYS.keys())
-    odd = f"{asked}_ok has the field {further[0]}, which Maelstrom does not take" if further else kind.odd(reply)
+    odd = f"{asked}_ok has the field {further[0]}, which Maelstrom does not accept" if further else kind.odd(reply)
     return Outcome(Completed(op.operation, "ok", kind.output(op, reply)), odd=odd)
 
 
@@ -191,7 +191,7 @@ def _read_set(field: str) -> RequestKind:
 
     def twice(reply: Body) -> str:
         several = len(_elements(reply[field])) < len(reply[field] or ())
-        return f"{field} of read_ok has an element more than once" if several else ""
+        return f"{field} of read_ok contains a duplicate element" if several else ""
 
     return RequestKind(lambda op: {"type": "read"}, {field: Many}, lambda op, reply: _elements(reply[field]), odd=twice)
 

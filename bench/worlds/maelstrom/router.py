@@ -93,7 +93,7 @@ class Router:
             for name in (message.src, message.dest):
                 if name not in self.links:
                     sent = f"{node.name} sent a message from {message.src!r} to {message.dest!r}"
-                    raise ContractError(f"{sent}, but {name!r} is nobody's name")
+                    raise ContractError(f"{sent}, but {name!r} is not a known node, client or service")
             if message.dest == self._starter:
                 self._go_on(node, message.body)
             else:
@@ -218,7 +218,7 @@ class Router:
             for src, early in node.greet():
                 self._write(node, src, early)
         elif given == "error" or body.get("in_reply_to") == told["msg_id"]:
-            raise ContractError(f"{node.name} answered {told['type']} with {body}: it must be {told['type']}_ok")
+            raise ContractError(f"{node.name} responded to {told['type']} with {body}: expected {told['type']}_ok")
 
     def crashed(self, node: Node, code: int | None) -> None:
         """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""

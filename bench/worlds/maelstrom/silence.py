@@ -36,5 +36,5 @@ class Silence:
             if len(requests) >= ENOUGH:
                 error = error_in(logs[node])
                 since = min(requests.values()) / SECOND
-                said = f": its log has {error}" if error else ""
-                yield f"{node} has answered none of its last {len(requests)} requests, since {since:.3f} s{said}"
+                said = f": its log shows {error}" if error else ""
+                yield f"{node} responded to none of its last {len(requests)} requests, since {since:.3f} s{said}"

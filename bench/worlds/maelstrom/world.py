@@ -177,9 +177,9 @@ class MaelstromWorld(BaseWorld[LeverInjector], ABC):
         return (
             (
                 "messages",
-                f"{router.sent:,}, {router.between:,} of them between nodes: {each:.2f} for each operation",
+                f"{router.sent:,}, {router.between:,} of them between nodes: {each:.2f} per operation",
             ),
-            ("began", f"{self._beginning()}, which is 0 s here, by the clock that nodes log by"),
+            ("began", f"{self._beginning()} on the nodes' clocks, shown here as 0 s"),
             ("answered", f"{answers.ok:,} of {answers.invoked:,} operations ok: {answers.available:.2%}"),
             *((("spread", everywhere),) if everywhere else ()),
         )
@@ -217,7 +217,7 @@ class MaelstromWorld(BaseWorld[LeverInjector], ABC):
             if self.now >= end:
                 node = waiting[0]
                 raise ContractError(
-                    f"{node.name} has not answered {node.missing} within "
-                    f"{self._patience / SECOND:g} s (-o startup=TIME gives it longer): {cause_of(node.log)}"
+                    f"{node.name} did not respond to {node.missing} within {self._patience / SECOND:g} s (raise the "
+                    f"limit with -o startup=TIME): {cause_of(node.log)}"
                 )
             self._step(end)

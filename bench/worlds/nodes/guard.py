@@ -24,7 +24,7 @@ from typing import Any, Final
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import Node
 
-_CLOCK = "use ctx.now, nanoseconds"
+_CLOCK = "use ctx.now, which is in nanoseconds"
 _RANDOM = "use ctx.random, which is seeded"
 _NAME = "build a name from ctx.id, ctx.epoch and a counter"
 _LATER = "use ctx.set_timer; a node is single-threaded"
@@ -124,7 +124,7 @@ class _Guarded(types.ModuleType):
 
         def refuse(*args: Any, **kwargs: Any) -> Any:
             if get_ident() in _handling:
-                raise ContractError(f"{title} would make the run unrepeatable: {way}")
+                raise ContractError(f"{title} would make the run nondeterministic: {way}")
             return value(*args, **kwargs)  # somebody kept it who is no handler
 
         return refuse
@@ -147,7 +147,7 @@ def check_code(node: type[Node]) -> None:
             thread = isinstance(value, type) and issubclass(value, threading.Thread)
             found = _NAMED.get(threading.Thread if thread else value) if isinstance(value, _CALLABLE) else None
             if found:
-                raise ContractError(f"{function.__qualname__} calls {found[0]}, which cannot be repeated: {found[1]}")
+                raise ContractError(f"{function.__qualname__} calls {found[0]}, which is nondeterministic: {found[1]}")
 
 
 def _functions(node: type[Node]) -> Iterator[tuple[types.FunctionType, list[object]]]:

@@ -236,7 +236,7 @@ class NodeContext:
         try:
             link = host.links[dst]
         except KeyError:
-            raise ContractError(f"no node is called {dst!r}: there are {', '.join(host.links)}") from None
+            raise ContractError(f"unknown node {dst!r}: the nodes are {', '.join(host.links)}") from None
         try:
             key = link.keys[type(msg)]
         except KeyError:
@@ -262,9 +262,9 @@ class NodeContext:
         if not self._host.is_client:
             raise ContractError(f"ctx.complete is for clients; {self.id} is a server")
         if outcome not in OUTCOMES:
-            raise ContractError(f"{outcome!r} is no outcome: say ok, fail or info")
+            raise ContractError(f"{outcome!r} is not a valid outcome: use ok, fail or info")
         if not (error is None or isinstance(error, str)):
-            raise ContractError(f"the error is a {type(error).__name__}: give a text, or None")
+            raise ContractError(f"the error is a {type(error).__name__}: pass a string or None")
         check_value(output, f"the output of {op.f}")
         said = None if error is None else encodable(error)
         self._host.outputs.append((ANSWER, op, outcome, output, said))
@@ -287,7 +287,7 @@ class NodeContext:
         """The context of a nested node."""
         part = self._host.parts.get(self._prefix + name)
         if part is None:
-            raise ContractError(f"there is no nested node {name!r}: put it into self.subnodes before start")
+            raise ContractError(f"there is no nested node {name!r}: add it to self.subnodes before start")
         return part.context
 
     @property
@@ -301,7 +301,7 @@ class NodeContext:
         self._host.mark = self._host.disk.mark()
 
     def __reduce__(self) -> NoReturn:
-        raise ContractError(f"{self.id} keeps its ctx in an attribute: use the ctx that each handler is passed")
+        raise ContractError(f"{self.id} stores its ctx in an attribute: use the ctx passed to each handler")
 
 
 def _nothing() -> None:
@@ -313,10 +313,10 @@ def made(name: str, make: Callable[[], Node]) -> Node:
     try:
         node = make()
     except Exception as error:
-        raise ContractError(f"{name} cannot be made: {type(error).__name__}: {error}") from error
+        raise ContractError(f"{name} cannot be constructed: {type(error).__name__}: {error}") from error
     if not isinstance(node, Node):
         kind = type(node).__name__
-        raise ContractError(f"{name} is a {kind}, which is no node: write `class {kind}(splitbrain.Node)`")
+        raise ContractError(f"{name} is a {kind}, not a Node: write `class {kind}(splitbrain.Node)`")
     return node
 
 

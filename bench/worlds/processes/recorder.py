@@ -54,7 +54,7 @@ class Recorder:
     def warnings(self) -> list[str]:
         """A sentence for each client whose process has died."""
         return [
-            f"the process of client {client} has ended ({count} time{'s' * (count > 1)}): its driver may have crashed; "
+            f"the process of client {client} exited ({count} time{'s' * (count > 1)}): its driver may have crashed; "
             "the outcome of its operation is unknown, and a new process took over"
             for client, count in self._deaths.items()
         ]

@@ -47,7 +47,7 @@ class Workspace:
         try:
             self._record = (self.path / RECORD).open("a", encoding="ascii")
         except OSError as error:
-            raise RunDirectoryError(f"{error.filename}: cannot be made: {error.strerror}") from None
+            raise RunDirectoryError(f"{error.filename}: cannot be created: {error.strerror}") from None
         self.own(os.getpid())
 
     def own(self, pid: int) -> None:
@@ -66,7 +66,7 @@ class Workspace:
             try:
                 shutil.copytree(self.path, keep, symlinks=True, ignore=_no_data)
             except OSError as error:  # of several files, where there is more than one
-                self.problem = f"not all data could be kept in {keep}: {error}; try another --runs-dir"
+                self.problem = f"not all data could be saved in {keep}: {error}; try another --runs-dir"
         self._directory.close()
 
 

@@ -26,13 +26,17 @@ def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
     try:
         run = ledger.run()
         if ledger.is_held("guardian"):
-            say(f"{run.cluster.source}: waiting for the run's guardian, which is restoring the cluster")
+            say(f"{run.cluster.source}: waiting for the run's cleanup process, which is restoring the cluster")
         with ledger.locked("guardian"):
             steps = ledger.steps()
             result = Guardian(ledger, _secrets(run.cluster)).restore()
     except (OSError, UsageError, msgspec.DecodeError) as error:
         left = ledger.directory.exists()
-        say(f"{ledger.directory}: {error}" if left else "the guardian has undone the faults and removed the run's data")
+        say(
+            f"{ledger.directory}: {error}"
+            if left
+            else "the cleanup process has undone the faults and removed the run's data"
+        )
         return not left
     done = [_undone(step) for step in steps if step not in ledger.steps()]
     changes = [f"the cluster has changed: {each.text}" for each in result.differences if not each.is_fault]

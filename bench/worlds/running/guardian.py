@@ -116,7 +116,7 @@ class Guardian:
         if not self._ledger.directory.exists():
             return Result()
         if self._retried(self._require_no_command):
-            return Result(("a command that begins a fault is still running, and cannot be undone before it ends",))
+            return Result(("a fault command is still running and cannot be undone until it finishes",))
         if problem := self._inspector.other_engine():
             return Result((self._cluster.masked(problem),))
         failures = self.undo(self._ledger.steps()).problems
@@ -212,14 +212,14 @@ class Guardian:
                     raise ConnectionError(f"it {status.trouble}")
 
             error = self._retried(look)
-            return error and f"{site.name} is not back: {error}"
+            return error and f"{site.name} has not recovered: {error}"
 
         with ThreadPoolExecutor(len(sites)) as pool:
             away = list(pool.map(wait_for, sites))
         time.sleep(SETTLE * disturbed)
         back = [site for site, problem in zip(sites, away, strict=True) if not problem]
         turns = cycle(back)
-        error = self._retried(lambda: client.remove(next(turns))) if back else "no server is back"
+        error = self._retried(lambda: client.remove(next(turns))) if back else "no server has recovered"
         data = client.data.format(prefix=self._run.prefix)
         return tuple(filter(None, (*away, error and f"the run's data ({data}) could not be removed: {error}")))
 
@@ -252,7 +252,7 @@ def main() -> None:
         try:
             result = getattr(guardian, request.verb)(request.steps)
         except Exception as error:
-            result = Result((f"the guardian could not {request.verb}: {error}",))
+            result = Result((f"the cleanup process could not {request.verb}: {error}",))
         with writing, suppress(OSError):  # the bench is gone
             answers.write(msgspec.json.encode((request.number, result)) + b"\n")
             answers.flush()

@@ -18,7 +18,7 @@ from .guardian import Request, Verb
 from .ledger import Ledger, LedgerStep
 from .shell import Result
 
-GONE: Final = Result(("the guardian, the process that runs the commands, has ended",))
+GONE: Final = Result(("the cleanup process, which also runs the fault commands, has exited",))
 
 
 class GuardianLine:

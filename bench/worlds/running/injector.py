@@ -115,7 +115,7 @@ class CommandInjector:
     def restarts(self) -> list[str]:
         """A sentence for each node that came back before its fault was undone."""
         return [
-            f"{what} by itself ({len(lengths)} time{'s' * (len(lengths) > 1)}), so it was away for at most "
+            f"{what} by itself ({len(lengths)} time{'s' * (len(lengths) > 1)}), so it was down for at most "
             f"{max(lengths) / SECOND:.1f} s{RESTART * ('systemctl' in self._cluster.commands.get('kill', ''))}"
             for what, lengths in self._restarts.items()
         ]
@@ -201,9 +201,7 @@ class CommandInjector:
         is_blind = unseen or (steps and not seen and fault.family == "partition" and not self._test.schedule)
         if is_first and is_blind and not self._failures and not self._healing:
             self._missed = True
-            self.notes.append(
-                "no more faults were injected, because the first has hit something that clients do not see"
-            )
+            self.notes.append("no more faults were injected, because the first had no client-visible effect")
         self._undo(steps, doubtful=unseen)
         self._stop(effect)
         for step in unseen:
@@ -227,14 +225,14 @@ class CommandInjector:
             self._wait(lambda: {each.server for each in symptoms()} == {*unit.nodes}, SEEN_WITHIN)
             for step in steps:
                 silent = any(each.server == step.node for each in symptoms())
-                self._judge(f"{shown(step.command)} had no effect: {step.node} went on answering", silent)
+                self._judge(f"{shown(step.command)} had no effect: {step.node} kept responding", silent)
         else:
             self._wait(
                 lambda: bool(symptoms()) or self._healing, max(SEEN_WITHIN, unit.fault.linger or unit.fault.lasts)
             )
             command = self._cluster.commands.get(VERBS[unit.fault.family])
             what = f"`{self._cluster.masked(command)}`" if command else f"the fault {unit.fault.family}"
-            self._judge(f"{what} had no effect: no server and no client showed a change", bool(symptoms()))
+            self._judge(f"{what} had no effect: no server or client showed a change", bool(symptoms()))
         return symptoms()
 
     def _announce(self, unit: Unit, seen: Sequence[Symptom], since: int) -> Effect:
@@ -276,7 +274,7 @@ class CommandInjector:
         without_start = unit.fault.family == "kill" and not self._cluster.commands["start"]
         if without_start:
             self._wait(lambda: len(back()) == len(effect.targets), self._cluster.recovery_time)
-        verb = "restarted" if unit.fault.family == "kill" else "answered again"
+        verb = "restarted" if unit.fault.family == "kill" else "resumed"
         if returned := back():
             effect.seen += f", then {verb} by itself"
             for node in returned:
@@ -293,7 +291,9 @@ class CommandInjector:
 
         self._wait(lambda: self._healing or is_silent())
         if is_silent():
-            self.notes.append(f"{step.node} fell silent long after {shown(step.command)}: let it wait for its effect")
+            self.notes.append(
+                f"{step.node} stopped responding long after {shown(step.command)}: make the command wait for its effect"
+            )
             self._undo([step])
 
     def _undo(self, steps: Sequence[LedgerStep], doubtful: Sequence[LedgerStep] = ()) -> None:
@@ -315,7 +315,7 @@ class CommandInjector:
         self._guardian.ask("settle", [step for step in silenced if step not in (*missing, *doubtful)]).result()
         if missing and not problems:
             step, limit = missing[0], self._cluster.recovery_time / SECOND
-            problems = (f"{step.node} did not answer within {limit:g} s after {shown(step.undo or step.command)}",)
+            problems = (f"{step.node} did not respond within {limit:g} s after {shown(step.undo or step.command)}",)
         if problems and (missing or not silenced):
             self._fail(problems)
             for node in {step.node for step in missing or steps} - {""}:
@@ -344,15 +344,17 @@ class CommandInjector:
         watch(command.done, inf)
         if command.done():
             self.output = command.result().output
-        self._fail(command.result().problems if command.done() else [f"{shown(step.command)} did not end in --time"])
+        self._fail(
+            command.result().problems if command.done() else [f"{shown(step.command)} did not finish within --time"]
+        )
         watch(lambda: False, probe.after)
         if command.done():
             self._undo([step])
         seen = symptoms()
         if doubtful := {} if seen else dict.fromkeys(map(str, self._observers.symptoms(since))):
-            self.notes.append(f"this machine was busy, so brief symptoms do not count: {', '.join([*doubtful][:3])}")
+            self.notes.append(f"this machine was busy, so brief symptoms were ignored: {', '.join([*doubtful][:3])}")
         if seen and (troubles := self._recover(since)):
-            self.notes.append(f"the effect of {shown(step.command)} may still be in force: {troubles}")
+            self.notes.append(f"the effect of {shown(step.command)} may still be active: {troubles}")
         effect = self.effects.get(fault.unit) or self._announce(unit, seen, since)
         if seen := seen and self._observers.symptoms(since):
             _describe(effect, seen)

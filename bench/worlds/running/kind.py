@@ -24,13 +24,13 @@ def _fit(system: System, test: Test) -> System:
     if sys.platform == "win32":
         raise UsageError("the commands for a running cluster need a POSIX shell: on Windows use WSL")
     if (test.world, test.servers, test.remote, test.binaries) != (RUNNING, system.servers, None, ()):
-        raise UsageError(f"{system.name} already runs: leave out --world, --servers, --hosts and --binary")
+        raise UsageError(f"{system.name} is a running cluster: remove --mode, --servers, --hosts and --binary")
     return replace(system, fault_model=replace(system.fault_model, liveness=None)) if test.probe else system
 
 
 def _cluster(system: System) -> RunningCluster:
     if system.cluster is None:
-        raise UsageError(f"{system.name} is not a cluster that already runs: give its URL or its file")
+        raise UsageError(f"{system.name} is not a running cluster: pass a URL or a cluster file")
     return system.cluster
 
 
@@ -42,7 +42,7 @@ def _open(setting: Setting) -> AbstractContextManager[World]:
 
 KIND: Final = WorldKind(
     fit=_fit,
-    abilities=lambda test: Abilities(name="the running world", carried=tuple(VERBS)),
+    abilities=lambda test: Abilities(name="a running cluster", carried=tuple(VERBS)),
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
     own_faults=OwnFaults(

@@ -29,8 +29,8 @@ SLOWER, LATER = 5, 100 * MILLISECOND
 LASTING: Final = 2 * SECOND
 """Slowness is a symptom when it has lasted this long, because a busy machine stalls for moments without any fault."""
 WRITES: Final = ("write", "add", "transfer")
-SILENT: Final = "did not answer"
-SLOW: Final = "answered slowly"
+SILENT: Final = "did not respond"
+SLOW: Final = "responded slowly"
 UNANSWERED: Final = "left operations unanswered"
 
 
@@ -123,7 +123,7 @@ class Observers:
         now, leaders = self._now(), [name for name, role in self.roles().items() if role == LEADER]
         found = [str(each) for each in self.symptoms(since) if now - each.seen < CALM]
         found += [f"{name} {SILENT}" for name, server in self._servers.items() if server.status is None]
-        found += [f"{' and '.join(leaders)} led at once"] if len(leaders) > 1 else []
+        found += [f"{' and '.join(leaders)} were leaders at the same time"] if len(leaders) > 1 else []
         return list(dict.fromkeys(found))
 
     def completed(self, name: str, op: Invocation, outcome: Outcome) -> None:
@@ -191,9 +191,9 @@ class Observers:
 def reason_of(error: BaseException) -> str:
     """An error of a client in a few words."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"its certificate is not trusted ({error.verify_message}): set ca=FILE, or see the setting tls"
+        return f"its certificate is not trusted ({error.verify_message}): set ca=FILE, or see the tls setting"
     if isinstance(error, ssl.SSLError):
-        return f"TLS failed ({error.reason}): see the settings tls, cert and key"
+        return f"TLS failed ({error.reason}): see the tls, cert and key settings"
     return " ".join(str(getattr(error, "strerror", None) or error).split())[:300] or type(error).__name__
 
 

@@ -25,7 +25,7 @@ BUILT_IN: Final = ("cut", "delay")
 DELAY: Final = (150 * MILLISECOND, 300 * MILLISECOND)
 AIMS: Final = {"primaries": 5, "one": 3, "minority": 2}
 PARTITIONS: Final = {"isolate": 5, "deaf": 2, "random-halves": 1, "bridge": 1}
-DISPOSABLE: Final = "if this cluster may be lost, give --disposable"
+DISPOSABLE: Final = "if you can afford to lose this cluster, pass --disposable"
 FIRST: Final = 3 * SECOND
 """The time before the first fault, in which the cluster shows its usual behaviour."""
 
@@ -42,18 +42,18 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
             raise UsageError(f"{test.system}: no fault can be injected: {next(iter(omitted.values()))}")
         if not able:
             raise UsageError(
-                f"{test.system} has no commands for faults: use a cluster file with a recipe, `splitbrain probe` "
-                "with a command of yours, or --faults none"
+                f"{test.system} has no fault commands: use a cluster file with a recipe, `splitbrain probe` with your "
+                "own command, or --faults none"
             )
         return able
     asked = {str(fault.family) for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
     if others := sorted(asked - VERBS.keys()):
-        raise UsageError(f"faults: a running cluster has no {others[0]!r}: choose among {', '.join(VERBS)}")
+        raise UsageError(f"faults: a running cluster does not support {others[0]!r}: choose from {', '.join(VERBS)}")
     for family, verb in VERBS.items():
         if family in asked and verb in cluster.refusals:
             raise UsageError(f"faults: {family} is refused: {cluster.refusals[verb]}")
         if family in asked and family not in able and verb not in UNDO:
-            raise UsageError(f"faults: {family} needs containers: give a compose file, or the recipe docker")
+            raise UsageError(f"faults: {family} needs containers: use a compose file or the docker recipe")
         if family in asked and family not in able:
             raise UsageError(
                 f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/how-to/your-cluster.md"
@@ -71,7 +71,7 @@ def left_out(test: Test, cluster: RunningCluster) -> dict[Family, str]:
         return {}
     reasons = dict(cluster.refusals)
     if (risk := cluster.kill_risk) and "kill" in cluster.commands and not test.disposable:
-        advice = DISPOSABLE if risk.is_certain else "to kill anyway, name kill in --faults"
+        advice = DISPOSABLE if risk.is_certain else "to kill anyway, list kill in --faults"
         reasons.setdefault("kill", f"{risk.reason} ({advice})")
     return {family: reasons[verb] for family, verb in VERBS.items() if verb in reasons and verb != "delay"}
 
@@ -133,11 +133,13 @@ def _require_possible(fault: Fault, cluster: RunningCluster) -> None:
     if fault.until is not None or (isinstance(fault.at, Trigger) and fault.at.moment not in ("start", "stop")):
         raise UsageError(
             f"fault {fault.unit}: in a running cluster `at` must be a time, or the start or stop of another fault, "
-            "and there is no `until`"
+            "and `until` is not supported"
         )
     if fault.family == "packets.delay" and (fault.shape not in ("", "servers") or fault.rate not in (0, 1)):
-        raise UsageError(f"fault {fault.unit}: all packets between servers are delayed: leave out `shape` and `rate`")
+        raise UsageError(f"fault {fault.unit}: all packets between servers are delayed: remove `shape` and `rate`")
     if fault.family == "partition":
         shapes = [name for name, shape in SHAPES.items() if not shape.clients] if _cuts_links(cluster) else ["isolate"]
         if fault.shape not in shapes:
-            raise UsageError(f"fault {fault.unit}: the command cut cannot make {fault.shape}: use {', '.join(shapes)}")
+            raise UsageError(
+                f"fault {fault.unit}: the cut command does not support {fault.shape}: use {', '.join(shapes)}"
+            )

@@ -77,4 +77,4 @@ def _wait(process: subprocess.Popen[bytes], too_long: Callable[[float], bool]) -
         with suppress(OSError, subprocess.TimeoutExpired):
             os.killpg(process.pid, number)
             process.wait(0.5)
-    return f"did not end within {seconds:.0f} s"
+    return f"did not finish within {seconds:.0f} s"

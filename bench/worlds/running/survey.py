@@ -50,13 +50,13 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
     warnings = [*cluster.notes, *leftovers]
     warnings += [f"at the start, {name} {status.trouble}" for name, status in statuses.items() if status.trouble]
     if unreachable := ", ".join(f"{address} ({error})" for address, error in errors.items() if error):
-        warnings.append(f"the cluster announces addresses that cannot be reached from here: {unreachable}")
+        warnings.append(f"the cluster advertises addresses that cannot be reached from here: {unreachable}")
     if client.needs_announced(statuses):
         nodes = {str(address): address for address, error in errors.items() if not error}
         cluster = msgspec.structs.replace(cluster, nodes=cluster.nodes | nodes)
         statuses = _statuses(cluster, client, prefix, (), leftovers)
         if unreachable and all(status.role != LEADER for status in statuses.values()):
-            raise UsageError(f"{warnings[-1]}: add the servers to the nodes, with addresses that can be reached")
+            raise UsageError(f"{warnings[-1]}: list these servers as nodes, with reachable addresses")
     leaders = [name for name, status in statuses.items() if status.role == LEADER]
     if len(leaders) > 1:
         advice = (
@@ -83,9 +83,9 @@ def explained(cluster: RunningCluster, error: Exception) -> str:
     """The reason of an error at the start, with a hint at its usual cause."""
     reason = cluster.masked(reason_of(error))
     if _is_login(error) and not cluster.secrets:
-        return f"{reason} (no password is given: set SPLITBRAIN_PASSWORD)"
+        return f"{reason} (no password was provided: set SPLITBRAIN_PASSWORD)"
     if reason == "no primary":
-        return "no server takes writes: add the address of the primary"
+        return "no server accepts writes: add the address of the primary"
     if isinstance(error, ConnectionResetError | TimeoutError):
         return f"{reason} (is it up, and does it need tls=on?)" if cluster.settings["tls"] == "off" else reason
     return reason
@@ -160,7 +160,7 @@ def _leftovers(cluster: RunningCluster) -> tuple[str, ...]:
         with suppress(OSError, msgspec.DecodeError):
             if ledger.run().cluster.servers & cluster.servers:
                 left = "faults" if ledger.steps() else "data"
-                return (f"an earlier run has left {left} in this cluster: run `splitbrain clean`",)
+                return (f"an earlier run left {left} in this cluster: run `splitbrain clean`",)
     return ()
 
 

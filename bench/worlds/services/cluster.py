@@ -30,7 +30,7 @@ class Declaration:
     def require_ports(self, servers: int) -> None:
         """Raises UsageError unless the ports fit this number of servers."""
         if self.ports and servers != len(self.ports):
-            raise UsageError(f"the service has ports for {len(self.ports)} servers, and cannot run on {servers}")
+            raise UsageError(f"the service has ports for {len(self.ports)} servers, so it cannot run on {servers}")
 
     def ports_of(self, servers: Iterable[str]) -> dict[str, int]:
         """The port of each of these servers, which are all servers in their order."""
@@ -61,6 +61,6 @@ class Cluster:
         if self.linked or not self.misaddressed or self.service.ports:
             return ""
         return (
-            f"{next(iter(self.misaddressed.values()))}, but each server has a machine of its own: use the names in "
-            "`peers`, or give `service` the port of each server, as in port=(5001, 5002, 5003)"
+            f"{next(iter(self.misaddressed.values()))}, but each server has its own machine: use the names in "
+            "`peers`, or pass each server's port to `service`, as in port=(5001, 5002, 5003)"
         )

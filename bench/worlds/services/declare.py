@@ -39,7 +39,7 @@ def service(
     ready: Ready | None = None,
     packages: str | tuple[str, ...] = (),
     summary: str = "",
-    note: str = "what the service promises beyond that is not known",
+    note: str = "the service declares no further guarantees",
     liveness: Duration | None = None,
     failover: Duration | None = None,
     retries: bool = False,
@@ -77,24 +77,24 @@ def service(
             nanoseconds.
     """
     if not sys.platform.startswith("linux"):
-        raise UsageError(f"the simulated kernel of services needs Linux, and this is {sys.platform}: {ELSEWHERE}")
+        raise UsageError(f"simulating an asyncio service needs Linux, but this is {sys.platform}: {ELSEWHERE}")
     from .cluster import Declaration  # The simulated kernel imports modules that only Linux has.
     from .processes import as_processes
 
     if ready is not None and not iscoroutinefunction(ready):
         raise UsageError("ready must be a coroutine function: write `async def ready(site) -> bool`")
     if iscoroutinefunction(leads):
-        raise UsageError("leads is called inside each server, and must not wait: write `def leads() -> bool`")
+        raise UsageError("leads is called inside each server and must not block: write `def leads() -> bool`")
     role = None if leads is None else place_of(leads, "leads")
     probe = None if ready is None else place_of(ready, "ready")
     ports = () if isinstance(port, int) else tuple(port)
     if not isinstance(port, int) and (not len(ports) == len({*ports}) == servers or {*map(type, ports)} != {int}):
-        raise UsageError(f"port is {port!r}: give one number, or another number for each of the {servers} servers")
+        raise UsageError(f"port is {port!r}: pass one number, or a different number for each of the {servers} servers")
     first = port if isinstance(port, int) else ports[0]
     declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, first, role, ports)
     for package in (packages,) if isinstance(packages, str) else packages:
         if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
-            raise UsageError(f"packages: there is no top-level package {package!r}: give the name that `import` takes")
+            raise UsageError(f"packages: there is no top-level package {package!r}: pass its import name")
         name_service(package)
     for place in filter(None, (declared.main, declared.session, role)):
         name_service(place.module)

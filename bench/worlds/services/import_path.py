@@ -43,12 +43,14 @@ def place_of(thing: Any, what: str) -> Place:
     """The place of a function or class. Raises UsageError if it has none, as what is defined in a function."""
     module, name = getattr(thing, "__module__", None), getattr(thing, "__qualname__", None)
     if not callable(thing) or not module or not name or isinstance(thing, partial):
-        raise UsageError(f"{what} is a {type(thing).__name__}: give a function or class that has a name in a module")
+        raise UsageError(f"{what} is a {type(thing).__name__}: pass a module-level function or class")
     if "<" in name:
-        raise UsageError(f"{what} is {name}, which no other process can find: define it outside of functions")
+        raise UsageError(f"{what} is {name}, which cannot be imported: define it at module level")
     file = getattr(sys.modules.get(module), "__file__", None)
     if module == "__main__":
         if file is None:
-            raise UsageError(f"{what} is in no file: put it into a module, since every node has its own copy of it")
+            raise UsageError(
+                f"{what} has no source file: define it in a module, because each node imports its own copy"
+            )
         module = Path(file).stem
     return Place(module, name, file)

@@ -157,7 +157,7 @@ def _set_policy(machine: Machine, policy: Any) -> None:
     """Accept the policies whose loops are known to be simulated. Another loop might use the real network."""
     modules = {kind.__module__ for kind in type(policy).__mro__}
     if policy is not None and not modules & {"asyncio.unix_events", "uvloop"}:
-        raise refuse("an event loop policy of its own", "derive it from asyncio's default policy")
+        raise refuse("a custom event loop policy", "derive it from asyncio's default policy")
     vars(asyncio.events)["_event_loop_policy"] = policy
 
 

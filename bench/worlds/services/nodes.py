@@ -154,7 +154,7 @@ class ServerNode(Service):
         except (Exception, asyncio.CancelledError, BaseExceptionGroup) as error:
             self._end(f"has ended with {type(error).__name__}: {error}", error)
         else:
-            self._end("has returned, but a server must keep running: end it with `await server.serve_forever()`")
+            self._end("returned, but a server must keep running: end it with `await server.serve_forever()`")
 
     def _has_no_threads(self) -> bool:
         """Whether Python would exit. It does not wait for daemon threads, and it ends those of pools."""
@@ -243,4 +243,4 @@ def _unfollowed(function: Callable[[], object]) -> object:
 
 
 def _dial(address: str, port: int, timeout: float) -> Any:
-    raise ContractError("site.connect would wait outside of the event loop: use `await asyncio.open_connection`")
+    raise ContractError("site.connect would block outside the event loop: use `await asyncio.open_connection`")

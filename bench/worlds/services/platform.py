@@ -145,11 +145,11 @@ class ServicePlatform:
             if services:
                 _collect(services)
         stuck = (
-            f"{name} blocked its event loop and never went on, at {line}; end that loop or await that call"
+            f"{name} blocked its event loop indefinitely at {line}; end that loop or await that call"
             for name, line in dict.fromkeys(blocked)
         )
         raised = (
-            f"a task of {name} ended with {error}, and the program went on; see the traceback in nodes/{name}.log"
+            f"a task on {name} raised {error}, but the program continued; see the traceback in nodes/{name}.log"
             for error, name in unhandled.items()
         )
         unread = (

@@ -48,7 +48,10 @@ async def unready(ready: Ready, kind: type[Session], site: Site) -> str:
             answer = await ready(site)
     except expected as error:
         if limit.expired():
-            return f"`ready` did not return within {site.timeout:g} s, and was cancelled; let it ask once, and not wait"
+            return (
+                f"`ready` did not return within {site.timeout:g} s and was canceled; it should check once instead of "
+                "waiting"
+            )
         return f"`ready` raised {error!r}"
     except Exception as error:
         hint = "; if that means that the server is not ready yet, catch it and return False"
@@ -111,8 +114,8 @@ def _unforeseen(session: Session, error: Exception) -> ContractError:
         return ContractError(f"{type(session).__name__} raised {name}: {error}")
     known = ", ".join(each.__qualname__ for each in _unknown(session))
     return ContractError(
-        f"{type(session).__name__} raised {name}: {error}; if nobody knows then whether the operation has happened, "
-        f"list it in the class: unknown = ({known}, {name})"
+        f"{type(session).__name__} raised {name}: {error}; if this exception means that the outcome is unknown, list "
+        f"it in the class: unknown = ({known}, {name})"
     )
 
 

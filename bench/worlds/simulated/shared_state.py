@@ -57,13 +57,13 @@ class Shared:
     def check(self) -> None:
         """Raise ContractError, naming it, if any of it has changed."""
         for name, cache in self._caches:
-            self._waiting += [(f"what {name} has cached", result) for result in _cached(cache)]
+            self._waiting += [(f"the cache of {name}", result) for result in _cached(cache)]
         self._look()
         for name, read, before in self._places:
             if not same(before, read()):
                 raise ContractError(
-                    f"{name} was changed by a node, but all servers, restarts and runs share it: keep it in self, and "
-                    "set it in __init__ or start"
+                    f"{name} was changed by a node, but all servers, restarts and runs share it: store it on self, "
+                    "and set it in __init__ or start"
                 )
 
     def _look(self) -> None:
@@ -85,9 +85,9 @@ class Shared:
             elif type(value) in (tuple, frozenset):
                 self._waiting += [(name, each) for each in value]
             elif isinstance(value, random.SystemRandom):
-                raise ContractError(f"{name} would make the run unrepeatable: use ctx.random, which is seeded")
+                raise ContractError(f"{name} would make the run nondeterministic: use ctx.random, which is seeded")
             elif isinstance(value, Iterator) and type(value).__module__ in ("builtins", "itertools"):
-                raise ContractError(f"{name} is changed by being read, and all nodes would share it: keep it in self")
+                raise ContractError(f"{name} changes when it is read, and all nodes would share it: store it on self")
             elif isinstance(value, _HOLDERS) or self._ours(type(value).__module__):
                 self._note(name, functools.partial(contents, value))
 
@@ -105,11 +105,11 @@ class Shared:
             for dotted in _names(function.__code__):
                 self._follow(space, dotted)
         defaults = (*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values())
-        self._waiting += [(f"the default of an argument of {name}", each) for each in defaults]
+        self._waiting += [(f"a default argument of {name}", each) for each in defaults]
         if vars(function):
             self._waiting.append((f"an attribute of {name}", vars(function)))
         for variable, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-            self._note(f"{variable} (around {name})", functools.partial(_in_cell, cell))
+            self._note(f"{variable} (captured by {name})", functools.partial(_in_cell, cell))
 
     def _class(self, kind: type) -> None:
         self._waiting += [(base.__qualname__, base) for base in kind.__bases__]

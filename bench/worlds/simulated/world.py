@@ -214,8 +214,10 @@ class Simulation(BaseWorld[LeverInjector]):
     def record(self) -> WorldRecord:
         """The warnings are the platform's, and one if the nodes could not follow the trace."""
         skipped = self._simulator.skipped if isinstance(self._simulator, Steering) else ()
-        reason = "because the nodes now send other messages or set other timers; explore again to find a new trace"
-        lost = [f"step {step} of the trace could not be taken, {reason}" for step in skipped[:1]]
+        reason = (
+            "because the nodes now send different messages or set different timers; explore again to find a new trace"
+        )
+        lost = [f"step {step} of the trace could not be replayed, {reason}" for step in skipped[:1]]
         try:
             digest = self.event_log_hash()
         except ContractError:

@@ -6,4 +6,4 @@ from splitbrain.errors import UsageError
 from splitbrain.support.installation import install_command
 
 if find_spec("paramiko") is None:
-    raise UsageError(f"--world remote needs paramiko: {install_command('splitbrain[remote]')}")
+    raise UsageError(f"--mode remote needs paramiko: {install_command('splitbrain[remote]')}")

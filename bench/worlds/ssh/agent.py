@@ -261,10 +261,10 @@ class Firewall:
         while True:
             while b"\n" not in self.arrived:
                 if not select.select([self.nft.stdout], [], [], PATIENCE)[0]:
-                    raise OSError("nft does not answer")
+                    raise OSError("nft is not responding")
                 data = os.read(self.nft.stdout.fileno(), AT_ONCE)
                 if not data:
-                    raise OSError(f"nft has ended: {' '.join(errors)}")
+                    raise OSError(f"nft exited: {' '.join(errors)}")
                 self.arrived += data
             line, _, self.arrived = self.arrived.partition(b"\n")
             if line.startswith(b"{"):
@@ -304,11 +304,11 @@ def lacks() -> str:
     """What this host lacks, and what to do; "" if nothing."""
     if sys.version_info < OLDEST:
         version, oldest = ".".join(map(str, sys.version_info[:3])), ".".join(map(str, OLDEST))
-        return f"{sys.executable} is Python {version}: give one that is at least {oldest} by --remote-python"
+        return f"{sys.executable} is Python {version}: select {oldest} or later with --remote-python"
     absent = [name for name in NEEDED if importlib.util.find_spec(name) is None]
     if absent:
         names = " ".join(absent)
-        return f"{sys.executable} has no {names}: run there: {sys.executable} -m pip install {names}"
+        return f"{sys.executable} is missing {names}: on that host, run {sys.executable} -m pip install {names}"
     return ""
 
 

@@ -153,7 +153,7 @@ class RemoteAgent:
                 raise LostError(self.lost)
             value = answer.get(timeout=ANSWER)
         except queue.Empty:
-            self._lose(f"it has not answered for {ANSWER:g} s")
+            self._lose(f"no response for {ANSWER:g} s")
             raise LostError(self.lost) from None
         finally:
             del self._answers[number]
@@ -162,7 +162,7 @@ class RemoteAgent:
         try:
             return msgspec.convert(value, kind)
         except msgspec.ValidationError as error:
-            self._lose(f"it answers what no agent answers: {error}")
+            self._lose(f"invalid response from the agent: {error}")
             raise LostError(self.lost) from None
 
     def tell(self, verb: str, **more: object) -> None:
@@ -173,7 +173,7 @@ class RemoteAgent:
                 with self._lock:
                     self._channel.sendall(data)
             except (OSError, EOFError, paramiko.SSHException) as error:
-                self._lose(str(error) or "the connection has ended")
+                self._lose(str(error) or "the connection was closed")
 
     def line(self, name: str) -> Line:
         """The line to a process that is about to be started under this name."""
@@ -235,7 +235,7 @@ class RemoteAgent:
                 raise LostError(f"{self.host}: the bundle cannot be uploaded: {error}") from None
             answer = self.ask("unpack", bool | dict[str, str], **place)
         if answer is not True:
-            reason = answer.get("error") if answer else "it has arrived damaged"
+            reason = answer.get("error") if answer else "it was corrupted in transit"
             raise LostError(f"{self.host}: the bundle cannot be unpacked: {reason}")
         self.silence = SILENCE
         self.project = f"{agent.BUNDLE}/{manifest.working_directory}"
@@ -247,11 +247,11 @@ class RemoteAgent:
             while lines is not None and not lines:
                 lines = self._more_lines()
         except GarbledError as error:
-            raise UsageError(f"{self.host}: {error}: the user's start-up files must print nothing") from None
+            raise UsageError(f"{self.host}: {error}: the user's shell startup files must print nothing") from None
         if lines is None:
             said = self._channel.recv_stderr(AT_ONCE).decode(errors="replace").strip().splitlines()
             self._remove()
-            reason = said[-1] if said else f"it ended with code {self._channel.recv_exit_status()}"
+            reason = said[-1] if said else f"it exited with code {self._channel.recv_exit_status()}"
             raise UsageError(f"{self.host}: {remote.python} does not run: {reason}: see --remote-python")
         if lines[0].lacks:
             raise UsageError(f"{self.host}: {lines[0].lacks}")
@@ -278,7 +278,7 @@ class RemoteAgent:
 
     def _read(self) -> None:
         """Take in what the agent says, until it has ended."""
-        reason = "the connection has ended"
+        reason = "the connection was closed"
         while not self.lost:
             try:
                 lines = self._more_lines()
@@ -302,10 +302,10 @@ class RemoteAgent:
         self._arrived = bytearray(rest)
         try:
             if len(rest) >= LONGEST:
-                raise GarbledError(f"it says a line of more than {LONGEST:,} bytes")
+                raise GarbledError(f"received a line of more than {LONGEST:,} bytes")
             return [_DECODER.decode(line) for line in lines]
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-            raise GarbledError(f"it says what no agent says: {error}") from None
+            raise GarbledError(f"unexpected output instead of an agent message: {error}") from None
 
     def _take_in(self, said: Said) -> None:
         if said.n is not None:
@@ -324,7 +324,7 @@ class RemoteAgent:
         while not self._closing.wait(BEAT) and not self.lost:
             self.tell("clock", n=UNASKED)
             if time.monotonic() - self._heard > self.silence:
-                self._lose(f"nothing was heard of it for {self.silence:g} s")
+                self._lose(f"no contact for {self.silence:g} s")
 
     def _lose(self, reason: str) -> None:
         self.lost = self.lost or f"{self.host}: {reason}"

@@ -63,7 +63,7 @@ def firewall_problems(agents: Sequence[RemoteAgent], advice: str) -> Iterator[st
     for agent in agents:
         try:
             if error := (agent.ask("firewall", _ANSWER) or {}).get("error"):
-                yield f"{agent.host}: has no nftables for partitions: {error}, or {advice}"
+                yield f"{agent.host}: cannot use nftables for partitions: {error}, or {advice}"
         except LostError as lost:
             yield str(lost)
 

@@ -79,7 +79,9 @@ class KnownHost(paramiko.MissingHostKeyPolicy):
         if self._accepts_changed:
             return
         if self._keys[""]:
-            raise UntrustedError(f"its key is not the one in {self._file}: if it may have changed, correct that file")
+            raise UntrustedError(
+                f"its host key does not match {self._file}: if the change is expected, update that file"
+            )
         if self._keys[AUTHORITY]:
             raise UntrustedError(
                 f"it has no valid certificate for {self._principal} from an authority in {self._file}: "

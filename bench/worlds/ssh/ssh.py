@@ -51,7 +51,7 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
     try:
         if jumps := jumps or route.jumps:
             if depth > MOST_JUMPS or jumps[-1] == host:
-                raise UsageError("ProxyJump in ~/.ssh/config leads in a circle")
+                raise UsageError("ProxyJump in ~/.ssh/config forms a cycle")
             client.jump = connect(jumps[-1], remote, jumps[:-1], depth + 1)
         end = _open(route, client)
     except (OSError, EOFError, UsageError, paramiko.SSHException) as error:
@@ -123,14 +123,14 @@ def _reason(error: Exception, remote: Remote, route: Route, logging_in: bool) ->
         case UntrustedError():
             return str(error)
         case paramiko.PasswordRequiredException():
-            return "the private key has a passphrase: give it to ssh-agent"
+            return "the private key has a passphrase: add it to ssh-agent"
         case FileNotFoundError():
-            return f"--identity {remote.identity}: there is no such file"
+            return f"--identity {remote.identity}: no such file"
         case TimeoutError() | EOFError() if not route.command:
-            return f"it does not answer as SSH within {CONNECT:g} s"
+            return f"no SSH response within {CONNECT:g} s"
         case _ if logging_in or isinstance(error, paramiko.AuthenticationException):
-            return f"it refuses all keys for {route.user}: use ssh-add, --identity, or another user"
+            return f"all keys were rejected for {route.user}: use ssh-add, --identity, or another user"
         case _ if route.command:
             return f"cannot be reached by its ProxyCommand: try `{route.command}`"
         case _:
-            return f"SSH fails: {str(error).strip() or type(error).__name__}"
+            return f"SSH failed: {str(error).strip() or type(error).__name__}"

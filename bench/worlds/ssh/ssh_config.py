@@ -131,7 +131,7 @@ def _from_ssh(host: Host) -> Settings:
     except (OSError, subprocess.TimeoutExpired) as error:
         raise UsageError(f"{CONFIG} cannot be used: {error}") from None
     if done.returncode:
-        reason = os.fsdecode(done.stderr).strip().splitlines() or [f"ssh -G ends with code {done.returncode}"]
+        reason = os.fsdecode(done.stderr).strip().splitlines() or [f"ssh -G exited with code {done.returncode}"]
         raise UsageError(f"{CONFIG} cannot be used for {host}: {reason[0]}")
     settings: Settings = {}
     for line in os.fsdecode(done.stdout).splitlines():

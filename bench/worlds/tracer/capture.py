@@ -113,7 +113,7 @@ class PacketCapture:
                 self._file = self._file or Capture(self._path)
                 self._file.write(frame, MIDNIGHT + time)
         except OSError as error:
-            self.problem = f"{self._path.name} lacks packets, because it could not be written: {error.strerror}"
+            self.problem = f"{self._path.name} is incomplete, because it could not be written: {error.strerror}"
 
 
 def _checksum(data: bytes) -> int:

@@ -9,11 +9,11 @@ from ..crash import error_and_tail_of
 _SIGNS: Final = (
     (
         r"certificate (has |is )?(expired|not yet valid)|Certificate(Expired|NotYetValid)|CERT_(HAS_EXPIRED|NOT_YET)",
-        "met a certificate that is not valid on the simulated date, {date}, which --date changes",
+        "encountered a certificate that is not valid on the simulated date, {date} (change it with --date)",
     ),
     (
         r"name or service not known|failure in name resolution|no such host|UnknownHost|ENOTFOUND|EAI_AGAIN",
-        "looked up a name, and only those of the run's servers resolve in the simulator",
+        "looked up a host name, but only the run's servers resolve in the simulator",
     ),
 )
 """How C, Go, Java and Node.js word an error, and the limit that causes it."""

@@ -14,5 +14,5 @@ def quotas(caller: Mapping[str, str]) -> dict[str, str]:
     given = {name: caller.get(name) or str(default) for name, default in MEGABYTES.items()}
     for name, text in given.items():
         if not text.isdecimal() or not 0 < int(text) < 10**12:
-            raise UsageError(f"{name} is {text!r}: give a number of megabytes, such as {MEGABYTES[name]}")
+            raise UsageError(f"{name} is {text!r}: set it to a number of megabytes, such as {MEGABYTES[name]}")
     return {name: str(int(text) * 10**6) for name, text in given.items()}

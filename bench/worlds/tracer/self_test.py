@@ -27,4 +27,4 @@ def obstacle() -> str:
                 output += last.output
     except (UsageError, WorldError) as error:
         return str(error)
-    return "" if output == _LINE else f"a shell that was traced as a test has ended with code {last.code}"
+    return "" if output == _LINE else f"the tracer's self-test exited with code {last.code}"

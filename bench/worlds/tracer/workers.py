@@ -86,7 +86,7 @@ class TracedLauncher:
         calls.register(door, select.POLLIN)
         self._clock.wait(PATIENCE, lambda: calls.poll(0) or self.machine.code is not None)
         if not calls.poll(0):
-            raise WorldError(f"the process that starts clients does not start: {tail_of(log)}")
+            raise WorldError(f"the client launcher process failed to start: {tail_of(log)}")
         return door.accept()[0]
 
     def _hear(self) -> None:

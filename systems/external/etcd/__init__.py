@@ -7,7 +7,7 @@ from .watch import WatchedEtcd
 
 unwatched = external(
     "etcd",
-    "key-value store on Raft (etcd 3.4, 3.5)",
+    "Raft-based key-value store (etcd 3.4, 3.5)",
     Etcd(),
     note="a majority of members must be up and connected; serializable reads may be stale, as etcd documents",
     workloads=("register", "set"),

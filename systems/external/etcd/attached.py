@@ -15,7 +15,7 @@ class EtcdClient(ClusterClient):
     options = ("reads",)
     port = CLIENTS
     tls_schemes = ("etcds",)
-    settings = {"prefix": "text before the run's own prefix, for a user who may write only certain keys"}
+    settings = {"prefix": "prepended to the run's key prefix, for users restricted to certain keys"}
     variables = {
         "user": "ETCDCTL_USER",
         "password": "ETCDCTL_PASSWORD",

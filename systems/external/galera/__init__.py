@@ -15,12 +15,14 @@ snapshot, unless `innodb_snapshot_isolation` is on."""
 
 system = external(
     "galera",
-    "relational database, every node takes writes (MariaDB Galera Cluster)",
+    "multi-primary relational database (MariaDB Galera Cluster)",
     Galera(),
-    note="a majority of the last primary component must stay up and connected: after kills amid partitions nodes may "
-    "need pc.bootstrap by hand; with wsrep_sync_wait=0 reads may be stale, as Galera documents; transfers that do not "
-    "lock what they read lose updates, and with innodb_flush_log_at_trx_commit=0 a crash of all nodes loses "
-    "transactions",
+    note=(
+        "a majority of the last primary component must stay up and connected: after kills during partitions, nodes "
+        "may need a manual pc.bootstrap; with wsrep_sync_wait=0 reads may be stale, as Galera documents; transfers "
+        "that do not lock what they read lose updates, and with innodb_flush_log_at_trx_commit=0 a crash of all "
+        "nodes loses transactions"
+    ),
     tolerance=Tolerance(pause=one_or_minority, cut=True),
     workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,

@@ -18,8 +18,8 @@ class MongoDBClient(ClusterClient):
     data = "collection {prefix}"
     settings = {
         "database": "database in which the run creates its collection [default: splitbrain]",
-        "authSource": "database that has the user [default: the database of the URL, or admin]",
-        "replicaSet": "name of the replica set, which every server must then have",
+        "authSource": "authentication database [default: the database in the URL, or admin]",
+        "replicaSet": "replica set name, which every server must match",
     }
     images = "mongo|mongodb(-community-server|-enterprise-server)?|percona-server-mongodb"
     image_logins = {

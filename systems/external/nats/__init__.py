@@ -10,10 +10,12 @@ from .watch import WatchedNats
 
 unwatched = external(
     "nats",
-    "NATS JetStream: a key-value bucket on Raft",
+    "NATS JetStream: a Raft-based key-value bucket",
     Nats(),
-    note="a majority of servers must be up and connected; direct reads are answered by any replica, and may be stale; "
-    "without sync=always a power failure loses acknowledged writes",
+    note=(
+        "a majority of servers must be up and connected; direct reads are served by any replica and may be stale; "
+        "without sync=always a power failure loses acknowledged writes"
+    ),
     workloads=("register", "set"),
     options={"reads": ("leader", "direct"), "sync": ("default", "always"), "values": ("small", "large"), **DRIVER},
     liveness=60 * SECOND,  # a former leader may need half a minute to catch up

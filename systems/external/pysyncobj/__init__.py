@@ -8,7 +8,7 @@ system = external(
     "pysyncobj",
     "Raft as a Python library (PySyncObj)",
     PySyncObj(),
-    note="with a journal all servers may be killed; without one a killed server forgets what it promised",
+    note="with a journal all servers may be killed; without one a killed server loses its Raft state",
     workloads=("register", "set"),
     # No large values: a leader resends its backlog after each answer, until 50 ms have passed. In the simulator
     # computing takes no time, so such a run goes on for hours.

@@ -23,7 +23,7 @@ class PySyncObj(Database):
 
     def prepare(self, site: Site) -> None:
         if importlib.util.find_spec("pysyncobj") is None:
-            raise UsageError(f"there is no pysyncobj here: {install_command('pysyncobj')}")
+            raise UsageError(f"pysyncobj is not installed: {install_command('pysyncobj')}")
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         members = [f"{one.address}:{PEERS}" for one in (site, *site.others)]

@@ -8,10 +8,12 @@ from .server import RabbitMQ
 
 system = external(
     "rabbitmq",
-    "message broker with a quorum queue on Raft (RabbitMQ 3.8 to 4)",
+    "message broker with a Raft-based quorum queue (RabbitMQ 3.8 to 4)",
     RabbitMQ(),
-    note="a majority of nodes must be up and connected; without publisher confirms messages may be lost; a message may "
-    "be handed out more than once, as RabbitMQ documents",
+    note=(
+        "a majority of nodes must be up and connected; without publisher confirms messages may be lost; a message "
+        "may be delivered more than once, as RabbitMQ documents"
+    ),
     workloads=("queue",),
     options={"confirms": ("on", "off"), **DRIVER},
     tempo=6.0,

@@ -30,7 +30,7 @@ class RabbitMQ(Database):
 
     def prepare(self, site: Site) -> None:
         if site.address.startswith("127."):
-            raise UsageError("nodes of RabbitMQ find each other on a port that all have: use --network namespaces")
+            raise UsageError("RabbitMQ nodes must all use the same discovery port: use --network namespaces")
         nodes = enumerate(site.addresses.values(), 1)
         lines = [
             f"listeners.tcp.1 = {site.address}:{PORT}",

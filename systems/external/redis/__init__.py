@@ -15,7 +15,7 @@ unwatched = external(
     "redis",
     "Redis with Sentinel (6.2, 7.0), which replicates asynchronously",
     Redis(),
-    note="what the primary has not replicated is lost with it; neither WAIT nor min-replicas makes Redis linearizable",
+    note="a failover loses unreplicated writes; neither WAIT nor min-replicas makes Redis linearizable",
     tolerance=replace(MINORITY, zeros=False),  # With zeros in its log, it asks for `redis-check-aof --fix`, and ends.
     workloads=("register", "set"),
     options={"guarantee": ("default", "wait", "min-replicas"), "appendfsync": ("everysec", "always"), **DRIVER},

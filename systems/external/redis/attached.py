@@ -28,10 +28,10 @@ class RedisClient(ClusterClient):
     tls_schemes = ("rediss", "valkeys")
     data = "keys {prefix}:*"
     settings = {
-        "database": "number of the database [default: 0]",
-        "master": "name under which the sentinels watch the primary [default: the only one]",
-        "sentinel_password": "password of the sentinels, if they have another one",
-        "prefix": "text before the run's own prefix, for a user who may write only certain keys",
+        "database": "database number [default: 0]",
+        "master": "name under which the sentinels monitor the primary [default: the only one]",
+        "sentinel_password": "Sentinel password, if it differs from the servers'",
+        "prefix": "prepended to the run's key prefix, for users restricted to certain keys",
     }
     variables = {"password": "REDISCLI_AUTH"}
     images = "(redis|valkey)(-sentinel|-stack|-stack-server)?"

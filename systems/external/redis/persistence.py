@@ -29,7 +29,7 @@ def kill_risk(server: Link) -> Risk | None:
         has_keys = any(name.removeprefix("db").isdecimal() for name in info)
         if has_keys and info.get("rdb_changes_since_last_save"):
             advice = "run SAVE, or start it with `appendonly yes`"
-            return Risk(f"has changes that are in no snapshot, so a kill would lose them: {advice}", is_certain=True)
+            return Risk(f"has unsaved changes, so a kill would lose them: {advice}", is_certain=True)
 
     def was_run(command: str) -> bool:
         counts = info.get(f"cmdstat_{command}", {})

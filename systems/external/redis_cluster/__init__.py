@@ -9,7 +9,7 @@ system = external(
     "redis_cluster",
     "Redis Cluster (7), three shards that replicate asynchronously",
     RedisCluster(),
-    note="a failover loses what the primary has not replicated, as Redis documents",
+    note="a failover loses unreplicated writes, as Redis documents",
     workloads=("register", "set"),
     options=DRIVER,
     tolerance=Tolerance(kill=1, pause=1, cut=True),

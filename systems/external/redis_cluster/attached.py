@@ -21,7 +21,7 @@ class RedisClusterClient(ClusterClient):
     options = ("driver",)
     port = PORT
     data = "keys {prefix}:*"
-    settings = {"prefix": "text before the run's own prefix, for a user who may write only certain keys"}
+    settings = {"prefix": "prepended to the run's key prefix, for users restricted to certain keys"}
     variables = {"password": "REDISCLI_AUTH"}
     images = "(redis|valkey)-cluster"
     image_logins = {"password": "--requirepass REDIS_PASSWORD VALKEY_PASSWORD"}

@@ -11,10 +11,12 @@ from .server import SeaweedFS
 
 _declared = external(
     "s3",
-    "object store with conditional writes (SeaweedFS 4; any S3 endpoint that already runs)",
+    "object store with conditional writes (SeaweedFS 4; any running S3 endpoint)",
     SeaweedFS(),
-    note="writes need the master, both volume servers and the filer; gateways with filers of their own are only "
-    "eventually consistent, as SeaweedFS documents",
+    note=(
+        "writes need the master, both volume servers and the filer; gateways with their own filers are only "
+        "eventually consistent, as SeaweedFS documents"
+    ),
     workloads=("objects", "register", "set"),
     options={"filers": ("shared", "own"), **DRIVER},
     tolerance=Tolerance(kill=1, pause=1, cut=True),

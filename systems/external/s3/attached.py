@@ -8,7 +8,7 @@ from ..cluster_client import ClusterClient, Status, Statuses
 from . import system
 from .link import bucket, opened
 
-LIMITS: Final = "not every store promises the strong consistency and the conditional writes that Amazon S3 documents"
+LIMITS: Final = "not every store guarantees the strong consistency and the conditional writes that Amazon S3 documents"
 
 
 class S3Client(ClusterClient):
@@ -22,12 +22,12 @@ class S3Client(ClusterClient):
         "database": "the bucket, which must exist",
         "region": "region for which requests are signed [default: us-east-1]",
         "token": "session token of temporary credentials",
-        "prefix": "text before the run's own prefix, for a user who may write only certain objects",
+        "prefix": "prepended to the run's key prefix, for users restricted to certain objects",
     }
 
     def watch(self, site: Site) -> Statuses:
         if "database" not in site.settings:
-            raise ConnectionRefusedError("no bucket is named: give one as in s3://KEY@host:port/bucket")
+            raise ConnectionRefusedError("no bucket specified: add one, as in s3://KEY@host:port/bucket")
         with opened(site) as client:
             while True:
                 client.list_objects_v2(Bucket=bucket(site), Prefix=f"{site.prefix}/", MaxKeys=1)

@@ -6,7 +6,7 @@ from .server import ZooKeeper
 
 system = external(
     "zookeeper",
-    "tree of nodes on atomic broadcast (ZooKeeper 3.8)",
+    "coordination service based on atomic broadcast (ZooKeeper 3.8)",
     ZooKeeper(),
     note="a majority of servers must be up and connected; plain reads may be stale, as ZooKeeper documents",
     workloads=("register", "readers", "set"),

@@ -21,7 +21,7 @@ class ZooKeeperClient(ClusterClient):
     options = ("reads", "driver")
     port = PORT
     data = "node {prefix}"
-    settings = {"database": "path of the node under which the run creates its own [default: /]"}
+    settings = {"database": "parent path of the znode that the run creates [default: /]"}
     images = "(cp-)?zookeeper"
     image_ports = "ZOOKEEPER_CLIENT_PORT ZOO_PORT_NUMBER"
 

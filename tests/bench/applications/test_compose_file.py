@@ -146,20 +146,20 @@ def test_compose_reads_the_same(project: Path, files: dict[str, str], request: p
     ("service", "message"),
     [
         ("{build: ., command: x, network_mode: host}", "services.app: network_mode is not simulated"),
-        ("{build: ., comand: x}", "services.app: comand is no key that the simulator knows"),
-        ("{extends: other}", "services.app: extends is only read by Docker Compose"),
+        ("{build: ., comand: x}", "services.app: comand is not a known key"),
+        ("{extends: other}", "services.app: extends requires Docker Compose"),
         ("{build: ., command: {a: b}}", "services.app: command: Expected `str | array | null`, got `object`"),
-        ("{build: ., command: x, restart: often}", "services.app: restart is no, always"),
+        ("{build: ., command: x, restart: often}", "services.app: restart must be no, always"),
         ("{build: ., command: x, env_file: absent}", "services.app: env_file: absent does not exist"),
-        ("{build: ., command: x, depends_on: [db]}", "services.app: depends_on: no service db is started"),
-        ("{build: ., command: x, depends_on: [app]}", "depends_on: the services wait for each other: app, app"),
-        ("{build: ., command: x, volumes: ['./a.sock:/a']}", "a.sock leads outside the run"),
+        ("{build: ., command: x, depends_on: [db]}", "services.app: depends_on: service db is undefined"),
+        ("{build: ., command: x, depends_on: [app]}", "depends_on: dependency cycle: app, app"),
+        ("{build: ., command: x, volumes: ['./a.sock:/a']}", "a.sock is a socket"),
         ("{build: ., command: x, x-splitbrain: {faults: [fire]}}", "x-splitbrain.faults[0]: Invalid enum value 'fire'"),
         ("{build: ., command: '${NEEDED:?}'}", "set the variable NEEDED"),
-        ("{build: .}", "services.app: neither it nor its image has a command"),
-        ("{image: bitnami/redis}", "services.app: image: bitnami/redis is not here"),
-        ("{build: ., command: x, x-splitbrain: {once: true}}", "all of them run only once"),
-        ("[", "it is no valid YAML in line"),
+        ("{build: .}", "services.app: neither the service nor its image has a command"),
+        ("{image: bitnami/redis}", "services.app: image: bitnami/redis is not available locally"),
+        ("{build: ., command: x, x-splitbrain: {once: true}}", "every service is a one-off job"),
+        ("[", "invalid YAML on line"),
     ],
 )
 def test_a_refusal_names_the_key_and_the_reason(project: Path, service: str, message: str) -> None:
@@ -184,11 +184,11 @@ def test_the_notes_say_what_differs_from_docker(project: Path) -> None:
     write(project, {"compose.yaml": f"services: {services}\nnetworks: {{back: }}", "Dockerfile": dockerfile, **DRIVER})
     system = system_of("compose.yaml", {}, None)
     assert system.fault_model.note.split("; ") == [
-        "app runs the programs of this machine, because no image of it was built",
-        "cache runs the installed redis-server in place of the image redis:7-alpine",
+        "app runs host programs, because no image was built",
+        "cache runs the installed redis-server instead of the image redis:7-alpine",
         "not applied to app: mem_limit",
         "not applied: networks, so all services reach each other",
-        "no test begins with eventually_ or finally_, so only assertions, crashes and recovery are judged",
+        "no test name starts with eventually_ or finally_, so only assertions, crashes and recovery are checked",
     ]
     container = system.database.parts["app"].container
     assert (container.command, container.environment["A"]) == (("serve", "now"), "1")
@@ -201,7 +201,7 @@ def test_the_notes_name_each_test_that_does_not_run(project: Path) -> None:
         project, {"compose.yaml": "services: {app: {build: ., command: x}}"} | {f"tests/{each}": "" for each in names}
     )
     assert system_of("compose.yaml", {}, None).fault_model.note.split("; ")[1:] == [
-        "not run, because no prefix such as eventually_ begins the name: eventualy_paid",
+        "not run, because the name has no prefix such as eventually_: eventualy_paid",
         "not run without -o template=b: anytime_b",
         "not run, because the template checks has no driver: finally_c",
     ]
@@ -272,7 +272,7 @@ def test_all_obstacles_are_listed_and_services_can_be_left_out(project: Path) ->
     with pytest.raises(UsageError, match=r"mailhog is not.*gpus.*engine\.sock.*traefik is not.*-o without=mail,proxy$"):
         system_of("compose.yaml", {}, None)
     assert list(system_of("compose.yaml", {"without": "mail,proxy"}, None).database.groups) == ["app", "worker"]
-    with pytest.raises(UsageError, match="there is no service male"):
+    with pytest.raises(UsageError, match="unknown service male"):
         system_of("compose.yaml", {"without": "male"}, None)
 
 

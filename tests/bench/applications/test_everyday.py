@@ -197,7 +197,7 @@ def test_a_container_is_as_docker_makes_it(project: Path) -> None:
 
 @pytest.mark.long
 def test_an_error_names_the_host_that_is_missing(project: Path) -> None:
-    with pytest.raises(ContractError, match="app1 asked for the address of mail, which is no service"):
+    with pytest.raises(ContractError, match="app1 tried to resolve mail, which is not a service"):
         simulated(
             project, {"compose.yaml": "services: {app: {build: ., command: getent hosts mail}}", "tests/anytime_a": ":"}
         )

@@ -78,7 +78,7 @@ def test_a_damaged_archive_leaves_nothing_in_the_cache(project: Path, tmp_path: 
 
 def test_an_image_for_another_processor_is_refused(project: Path) -> None:
     save(project / "images.tar", "app:1", {}, architecture="arm64")
-    with pytest.raises(UsageError, match="it is for arm64"):
+    with pytest.raises(UsageError, match="built for arm64"):
         stored("app:1", [project / "images.tar"])
 
 

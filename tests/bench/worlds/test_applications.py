@@ -48,7 +48,7 @@ class TestSimulated:
         result = simulated("skips", directory=tmp_path / "run")
         assert (result.grade, result.record.sentence) == ("invalid", "check all_done failed: job 103 is not done")
         assert cause(result) == "all_done"
-        assert any(each.startswith("all_done was tried for 40 s") for each in result.record.warnings)
+        assert any(each.startswith("all_done was retried for 40 s") for each in result.record.warnings)
         invoked, completed, logged, failed = read_trace(result.directory).key_events
         assert result.history.operations[invoked.operation].input == 103
         assert (completed.cause, failed.kind) == (invoked.id, "violation")
@@ -71,8 +71,8 @@ class TestSimulated:
         result = simulated("restarts", directory=tmp_path / "run")
         assert result.grade == "valid"
         assert (tmp_path / "run/nodes/api1.log").read_text() == "life\nlife\n"
-        assert "api1 ended by itself with code 1, and was restarted" in result.record.warnings
-        assert any(each.startswith("worker1 ended by itself") for each in result.record.warnings)
+        assert "api1 exited with code 1 and was restarted" in result.record.warnings
+        assert any(each.startswith("worker1 exited") for each in result.record.warnings)
 
     def test_the_assertions_of_clients_are_judged(self) -> None:
         result = simulated("asserts")
@@ -95,9 +95,9 @@ class TestSimulated:
     ("attributes", "message"),
     [
         ({"groups": {"api": Group(1, restart="yes")}}, "api has restart='yes'"),  # type: ignore[arg-type]
-        ({"groups": {"api": Group(1, hosts="web")}}, "give a tuple of host names"),
+        ({"groups": {"api": Group(1, hosts="web")}}, "use a tuple of host names"),
         ({"groups": {"db": Group(1), "db1": Group(1)}}, "db1 is also the name of a server"),
-        ({"groups": {"db": Group(1, database=applications.Jobs())}}, "a database with groups of its own"),
+        ({"groups": {"db": Group(1, database=applications.Jobs())}}, "a database with its own groups"),
         ({"checks": [Check("paid", str)]}, "must be a method that returns a list"),
         ({"checks": lambda _: [Check("paid", str)] * 2}, "two checks are called paid"),
         ({"checks": lambda _: [Check("paid", str, within="soon")]}, "`within` of the check paid is 'soon'"),
@@ -109,7 +109,7 @@ def test_mistakes_are_named(attributes: dict[str, object], message: str) -> None
 
 
 def test_a_database_that_is_not_bundled_is_refused() -> None:
-    with pytest.raises(UsageError, match="choose among etcd"):
+    with pytest.raises(UsageError, match="choose from etcd"):
         Group(1, database="oracle")
 
 

@@ -157,7 +157,7 @@ def test_hints_to_a_fuzzer_have_a_limit_of_their_own(server: Server, monkeypatch
     assert (len(record.findings), record.objection) == (1, None)
     server.start()
     server.write(hint * 300)
-    assert "hints to a fuzzer" in doubt(server.end())
+    assert "fuzzer guidance" in doubt(server.end())
 
 
 @pytest.mark.parametrize(
@@ -171,7 +171,7 @@ def test_hints_to_a_fuzzer_have_a_limit_of_their_own(server: Server, monkeypatch
         (line(), "in “it holds”, `condition` must be true or false"),
         (line("reachability"), "`condition` must be true or false"),
         (line("unreachable", condition=False), "always, sometimes or reachability"),
-        ('{"assert_type": "always", "message": "m", "condition": false}\n', "must stand inside"),
+        ('{"assert_type": "always", "message": "m", "condition": false}\n', "must be wrapped in"),
     ],
     ids=lambda value: value[:20],
 )

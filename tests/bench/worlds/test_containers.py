@@ -73,7 +73,7 @@ class TestEtcd:
         record, said = splitbrain(f"run {etcd.file} {until_failover('pause')}")
         assert (record.grade, record.tested.failovers > 0) == ("valid", True), record.sentence
         assert "in shop-etcd2-1 (" in said
-        assert "left alone: init (not running)" in said
+        assert "not targeted: init (not running)" in said
         assert {line["server"] for line in json.loads((LATEST / "servers.json").read_text())["logs"]} > {"etcd1"}
 
     @pytest.mark.parametrize(
@@ -154,7 +154,7 @@ class TestEtcd:
             Path("c.toml").write_text(f'client = "etcd"\nrecipe = "docker compose -p copy"\n[nodes]\n{nodes}')
             record, _ = splitbrain("run c.toml --faults pause --rate 10")
         assert (record.grade, sum(effect.started is not None for effect in record.effects)) == ("inert", 1)
-        assert any("the first has hit something that clients do not see" in each for each in record.warnings)
+        assert any("the first had no client-visible effect" in each for each in record.warnings)
 
 
 def test_the_example_of_the_manual(tmp_path: Path) -> None:
@@ -194,7 +194,7 @@ def test_patroni_is_asked_through_its_proxy_while_its_primary_is_isolated(tmp_pa
     assert record.tested.failovers > 0
     assert record.grade in SERVED, record.sentence
     assert f"front: proxy in shop-front-1 at {port}," in said
-    assert "left alone: store" in said
+    assert "not targeted: store" in said
     assert {*json.loads((LATEST / "servers.json").read_text())["asked"].values()} == {"front"}
 
 
@@ -225,8 +225,8 @@ def test_a_server_is_found_again_at_the_port_that_docker_has_chosen_anew(tmp_pat
         after = project.containers()["db"]
     assert record.grade in SERVED, record.sentence
     assert after.published != before
-    assert "a kill may not be safe: db would come back at another port" in str(record.warnings)
+    assert "a kill may not be safe: db would restart on a different port" in str(record.warnings)
     changed = (
-        f"db is at {after.addresses[0]} and {after.published[6379]}, and was at {after.addresses[0]} and {before[6379]}"
+        f"db is at {after.addresses[0]} and {after.published[6379]}, but was at {after.addresses[0]} and {before[6379]}"
     )
     assert f"the cluster has changed: {changed}" in record.warnings

@@ -61,7 +61,7 @@ def test_the_directories_of_a_service_are_removed(root: Path) -> None:
 def test_the_directories_of_a_service_cannot_be_made(root: Path) -> None:
     root.rmdir()
     root.touch()
-    with pytest.raises(RunDirectoryError, match="cannot be made"):
+    with pytest.raises(RunDirectoryError, match="cannot be created"):
         run(Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=5))
 
 

@@ -28,10 +28,10 @@ def test_ports_and_paths_are_words() -> None:
 
 @pytest.mark.parametrize("commands", ["sleep 10", ["sleep", "10"], [["true"], "sleep"], None])
 def test_one_command_is_no_list_of_commands(commands: object) -> None:
-    with pytest.raises(ContractError, match=r"Sleeper\.commands gave .*: give a list of commands, each"):
+    with pytest.raises(ContractError, match=r"Sleeper\.commands returned .*: return a list of commands, each"):
         commands_of(giving(commands), SITE)
 
 
 def test_what_is_no_word_is_named() -> None:
-    with pytest.raises(ContractError, match="gave None as a word of a command: give a string"):
+    with pytest.raises(ContractError, match="returned None as a command argument: use a string"):
         commands_of(giving([["sleep", None]]), SITE)

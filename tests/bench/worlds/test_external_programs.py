@@ -47,7 +47,7 @@ def test_what_is_no_program_need_not_be_executable(tmp_path: Path) -> None:
     assert find(needed, {"served.jar": str(tmp_path / "served-2.jar")}) == {
         "served.jar": str(tmp_path / "served-2.jar")
     }
-    with pytest.raises(UsageError, match="served is not a program that can be run"):
+    with pytest.raises(UsageError, match="served is not an executable"):
         find(needed, {"served.jar": str(tmp_path / "served")})
 
 
@@ -80,7 +80,7 @@ def test_programs_may_be_names_alone(programs: Any) -> None:
 
 
 def test_what_is_missing_is_named() -> None:
-    with pytest.raises(UsageError, match="there is no nobodyd here: install it, or give --binary nobodyd=PATH"):
+    with pytest.raises(UsageError, match="nobodyd not found: install it, or pass --binary nobodyd=PATH"):
         find(programs_of(database(("nobodyd",))), {})
 
 

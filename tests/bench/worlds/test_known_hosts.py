@@ -23,7 +23,7 @@ CASES = {
     "a key of another type": ("db1 {rsa}", (), ""),
     "a hashed name": ("HASH db1 {host}", (), ""),
     "no key": (OTHERS + "#db1 {host}\n*,!db1 {host}", (), "its key is not in"),
-    "another key": ("db1 {other}", (), "its key is not the one in"),
+    "another key": ("db1 {other}", (), "its host key does not match"),
     "a revoked key": ("db1 {host}\n@revoked * {host}", (), "its key is revoked"),
     "a certificate": ("@cert-authority db* {ca}", ("-h", "-n", "db1"), ""),
     "a revoked authority": ("@cert-authority db* {ca}\n@revoked * {ca}", ("-h", "-n", "db1"), "revoked"),

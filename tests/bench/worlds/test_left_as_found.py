@@ -204,14 +204,14 @@ def test_another_context_neither_gets_the_undo_nor_counts_as_undone(shop: Projec
         context(f"update staging --docker host={other}")
         code, said = clean(*user)
         assert (code, shop.faults()) == (2, {"partition"})
-        assert "`docker --context staging` leads to another engine" in said
+        assert "`docker --context staging` points to a different engine" in said
 
         context(f"update staging --docker host={os.environ['DOCKER_HOST']}")
         context("use other")
         as_released(tmp_path / "state/splitbrain")
         code, said = clean(*user)
         assert (code, shop.faults()) == (2, {"partition"})
-        assert "`docker` knows none of the run's containers" in said
+        assert "`docker` finds none of the run's containers" in said
         context("use staging")
         assert clean(*user)[0] == 0
 
@@ -237,7 +237,7 @@ def test_a_cut_that_breaks_its_own_connection_stays_in_the_ledger(shop: Project,
     record, _ = splitbrain(f"run c.toml {plan('partition', at=0)} --time 1h --rate 10")
     assert record.grade == "unknown"
     assert "kill -9 $PPID'` failed with code 255" in record.sentence
-    assert "a fault is left in the cluster: run `splitbrain clean`" in record.sentence
+    assert "a fault is still active in the cluster: run `splitbrain clean`" in record.sentence
     code, said = clean()
     assert code == 2
     assert "not undone: cut primary (fault 0)" in said
@@ -304,8 +304,11 @@ def test_containers_are_inspected_through_any_recipe(ssh: str, recipe: str) -> N
         ([f"--tmpfs=/tmp {IMAGE} nats-server -js -sd /tmp/js"], "has /tmp on a tmpfs"),
         ([f"--tmpfs=/data {IMAGE} {REDIS} --appendonly yes"], "has /data on a tmpfs"),
         ([f"{IMAGE} {REDIS} --save ''"], "is started without persistence"),
-        ([f"--label=com.docker.swarm.task.id=x {IMAGE} {REDIS}"], "is a task of Swarm"),
-        ([f"{IMAGE} {REDIS}", f"--name=agent --pid=container:db {IMAGE} sleep 1d"], "shares its processes with agent"),
+        ([f"--label=com.docker.swarm.task.id=x {IMAGE} {REDIS}"], "is a Swarm task"),
+        (
+            [f"{IMAGE} {REDIS}", f"--name=agent --pid=container:db {IMAGE} sleep 1d"],
+            "shares its PID namespace with agent",
+        ),
         ([f"{IMAGE} {REDIS}", f"--name=agent --net=container:db {IMAGE} sleep 1d"], "shares its network with agent"),
     ],
 )
@@ -322,7 +325,7 @@ def test_redis_is_asked_whether_the_users_keys_outlive_a_kill(capsys: pytest.Cap
         until(lambda: keys(7003) is not None)
         docker("exec", "db", "redis-cli", "set", "mine", "precious")
         assert run(["run", file, "--faults", "kill"]) == 254
-        assert "kill is refused: db has changes that are in no snapshot" in capsys.readouterr().err
+        assert "kill is refused: db has unsaved changes" in capsys.readouterr().err
         docker("exec", "db", "redis-cli", "config", "set", "save", "")
         assert run(["run", file, "--faults", "kill"]) == 254
         assert "kill is refused: db keeps its keys only in memory" in capsys.readouterr().err
@@ -350,7 +353,7 @@ def test_a_role_that_was_given_at_run_time_is_not_lost_by_the_default_faults() -
         assert record is not None
         assert "kill" not in {effect.family for effect in record.effects}
         record, _ = splitbrain(f"run {file} {plan('kill', at=0, lasts=1, on='copy')} --time 2s --rate 20 --clients 2")
-    assert "the cluster has changed: copy was a replica, and now leads beside another server" in record.warnings
+    assert "the cluster has changed: copy was a replica, and is now a second leader" in record.warnings
 
 
 def test_data_behind_a_link_to_a_tmpfs_is_not_taken_for_safe(tmp_path: Path) -> None:
@@ -408,8 +411,8 @@ def test_another_address_is_foreseen_followed_and_named() -> None:
         assert families(file) == {"pause"}
         record, said = splitbrain(f"run {file} {plan('kill', at=0, lasts=1)} --time 2s --rate 20")
         assert docker("exec", "db", "redis-cli", "dbsize") == "0\n"
-    assert f"a kill may not be safe: db may come back at another address than {old}" in said
-    assert f"the cluster has changed: db is at {free}, and was at {old}" in record.warnings
+    assert f"a kill may not be safe: db may restart with an address other than {old}" in said
+    assert f"the cluster has changed: db is at {free}, but was at {old}" in record.warnings
     assert abandoned() == []
 
 

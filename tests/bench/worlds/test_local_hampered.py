@@ -109,6 +109,6 @@ def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: L
 def test_nodes_of_the_simulated_world_are_no_processes(tmp_path: Path, faults: str) -> None:
     test = Test(system="primary_backup", workload="kv", seed=1, faults=faults)
     name = faults.partition(",")[0]
-    with pytest.raises(UsageError, match=f"use --world local for {name}"):
+    with pytest.raises(UsageError, match=f"use --mode real for {name}"):
         run(test, tmp_path / "run")
     assert not (tmp_path / "run").exists()

@@ -213,7 +213,7 @@ def test_a_packet_resets_its_connection() -> None:
 
 @needs_namespaces
 def test_a_capture_that_cannot_be_written_is_an_error(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"no network of namespaces: .*No such file or directory"):
+    with pytest.raises(UsageError, match=r"--network namespaces is unavailable: .*No such file or directory"):
         Namespaces(["a", "b"], lambda _: None, capture=tmp_path / "nowhere" / "network.pcap")
 
 
@@ -274,9 +274,9 @@ def test_a_switch_that_ends_ends_the_run() -> None:
     made = Namespaces(["a", "b"], lambda pid: os.kill(pid, 0))
     made._between.process.kill()
     made._between.process.wait()
-    with pytest.raises(WorldError, match=r"the process between the nodes \(--network namespaces\) has ended"):
+    with pytest.raises(WorldError, match=r"the network helper process \(--network namespaces\) exited"):
         made.cut("a", "b", 0)
-    with pytest.raises(WorldError, match=r"the process between the nodes \(--network namespaces\) has ended"):
+    with pytest.raises(WorldError, match=r"the network helper process \(--network namespaces\) exited"):
         made.new_socket("a")
     made.close()
 
@@ -294,16 +294,19 @@ def test_a_machine_that_cannot_do_it_says_why(root: Path, monkeypatch: pytest.Mo
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
-        ({"network": "namespaces"}, "--network namespaces is for --world local"),
+        ({"network": "namespaces"}, "--network namespaces requires --mode real"),
         (
             {"world": "local", "network": "pigeons"},
-            "no network named 'pigeons': there are loopback",
+            "unknown network 'pigeons': choose from loopback",
         ),
-        ({"faults": "packets.loss"}, "the simulated world cannot do packets.loss: use --world local --network prox"),
-        ({"faults": "packets.corrupt,kill", "world": "local"}, "--network loopback cannot do packets.corrupt: use"),
+        ({"faults": "packets.loss"}, "simulated mode does not support packets.loss: use --mode real --network prox"),
+        (
+            {"faults": "packets.corrupt,kill", "world": "local"},
+            "--network loopback does not support packets.corrupt: use",
+        ),
         (
             {"schedule": (Fault(unit=0, family="packets.bandwidth", at=0, lasts=1, bandwidth=1),)},
-            "the simulated world cannot do packets.bandwidth",
+            "simulated mode does not support packets.bandwidth",
         ),
     ],
 )
@@ -316,7 +319,7 @@ def test_what_a_network_cannot_do_is_an_error_before_anything_starts(
 
 
 def test_a_capture_needs_packets() -> None:
-    with pytest.raises(UsageError, match="--pcap: the simulated world has no packets"):
+    with pytest.raises(UsageError, match="--pcap: simulated mode does not support packet capture"):
         run(Test(system="ping_pong", workload="ping", seed=1), pcap=True)
 
 

@@ -63,7 +63,7 @@ def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.Monkey
     result = ran("echo.py", "echo")
     assert result.record.grade == "valid"
     assert not list(root().iterdir())
-    assert ("messages", "130, 0 of them between nodes: 0.00 for each operation") in result.record.facts
+    assert ("messages", "130, 0 of them between nodes: 0.00 per operation") in result.record.facts
 
 
 @pytest.mark.slow
@@ -114,7 +114,7 @@ def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
         ),
         (
             'sh -c \'echo {\\"src\\":\\"n9\\",\\"dest\\":\\"c0\\",\\"body\\":{\\"type\\":\\"x\\"}}; cat\'',
-            "a message from 'n9' to 'c0', but 'n9' is nobody's name",
+            "a message from 'n9' to 'c0', but 'n9' is not a known node",
         ),
     ],
 )
@@ -126,7 +126,7 @@ def test_a_program_that_breaks_the_protocol_is_an_error_of_one_line(program: str
 
 @linux
 def test_a_program_that_is_not_there_is_an_error_of_one_line() -> None:
-    with pytest.raises(UsageError, match=r"\./nothing is not a program that can be run"):
+    with pytest.raises(UsageError, match=r"\./nothing is not an executable"):
         ran("./nothing", "echo")
 
 

@@ -250,9 +250,9 @@ def test_what_does_no_harm_is_taken() -> None:
     assert given[0] == given[1]
     assert len(set(given)) == 5
     _, _, odd = answer("g_set", op("add", 1), {"type": "add_ok", "value": 1})
-    assert odd == "add_ok has the field value, which Maelstrom does not take"
+    assert odd == "add_ok has the field value, which Maelstrom does not accept"
     ended, problem, odd = answer("broadcast", op("read"), {"type": "read_ok", "messages": [3, 0, 3]})
-    assert (ended.output, problem, odd) == ((3, 0), "", "messages of read_ok has an element more than once")
+    assert (ended.output, problem, odd) == ((3, 0), "", "messages of read_ok contains a duplicate element")
 
 
 def test_how_long_a_value_is_missing() -> None:
@@ -369,9 +369,9 @@ def test_messages_that_nobody_was_shown_are_asked_for_again_for_a_while() -> Non
 @linux
 def test_a_node_that_answers_nobody_any_more_is_named_with_the_error_in_its_log() -> None:
     result = ran("deaf.py", "echo", servers=1, operations=10, timeout=50 * MILLISECOND)
-    [warning] = [each for each in result.record.warnings if "has answered none" in each]
+    [warning] = [each for each in result.record.warnings if "responded to none" in each]
     assert "requests, since " in warning
-    assert warning.endswith("s: its log has KeyError: 'node_id' (deaf.py:16)")
+    assert warning.endswith("s: its log shows KeyError: 'node_id' (deaf.py:16)")
 
 
 def test_whoever_passes_requests_on_is_not_silent(tmp_path: Path) -> None:
@@ -384,7 +384,7 @@ def test_whoever_passes_requests_on_is_not_silent(tmp_path: Path) -> None:
     silence.asked("n1", 7, 7 * SECOND)
     silence.asked("n0", 8, 8 * SECOND)
     assert [*silence.sentences(dict.fromkeys(("n0", "n1"), tmp_path / "none"))] == [
-        "n1 has answered none of its last 2 requests, since 6.000 s"
+        "n1 responded to none of its last 2 requests, since 6.000 s"
     ]
 
 

@@ -264,7 +264,7 @@ def test_a_machine_without_the_tracer_is_told_why(
     assert command(["run", "maelstrom", "--bin", "cat", "--world", "simulated"]) == 254
     said = capsys.readouterr().err
     assert "programs cannot be simulated here, because this machine or container forbids ptrace: " in said
-    assert said.endswith("; or use --world local\n")
+    assert said.endswith("; or use --mode real\n")
 
 
 @pytest.mark.slow

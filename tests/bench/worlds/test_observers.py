@@ -37,7 +37,7 @@ def test_a_replica_falls_behind_only_if_there_are_writes() -> None:
 
 def test_a_symptom_from_before_the_command_does_not_count() -> None:
     watched = Watched()
-    assert watched.symptoms("read", None) == {"b did not answer"}
+    assert watched.symptoms("read", None) == {"b did not respond"}
     assert watched.symptoms("read", None) == set()
 
 
@@ -45,7 +45,7 @@ def test_latency_and_refusals() -> None:
     watched = Watched()
     assert watched.symptoms("read", Status("replica"), milliseconds=2) == set()
     assert watched.symptoms("read", Status("replica"), milliseconds=50) == set()
-    assert watched.symptoms("read", Status("replica"), milliseconds=200) == {"a answered slowly"}
+    assert watched.symptoms("read", Status("replica"), milliseconds=200) == {"a responded slowly"}
     assert watched.symptoms("read", Status("replica"), "fail") == {"a refused operations"}
 
 
@@ -58,7 +58,7 @@ def test_moments_of_slowness_are_no_symptom() -> None:
 def test_a_cluster_with_two_primaries_has_not_recovered() -> None:
     watched = Watched()
     assert watched.symptoms("read", Status("leader")) == {"b became leader"}
-    assert watched.observers.troubles(0) == ["a and b led at once"]
+    assert watched.observers.troubles(0) == ["a and b were leaders at the same time"]
 
 
 def timeouts(text: str, *ends: float) -> list[Symptom]:

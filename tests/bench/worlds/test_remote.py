@@ -162,7 +162,7 @@ def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
     [
         ({"known_hosts": "/dev/null"}, "its key is not in /dev/null: add it there .* or use --no-host-key-check"),
         ({"known_hosts": "/no/such/file"}, "--known-hosts /no/such/file: cannot be read: No such file"),
-        ({"identity": "/no/such/key"}, "--identity /no/such/key: there is no such file"),
+        ({"identity": "/no/such/key"}, "--identity /no/such/key: no such file"),
         ({"python": "/no/python"}, "/no/python does not run: .*: see --remote-python"),
     ],
     ids=["unknown key", "no file of keys", "no identity", "no Python"],
@@ -183,7 +183,7 @@ def test_a_key_that_is_another_ones_is_refused_unless_nobody_looks(made: sshd.Ho
     wrong = tmp_path / "known_hosts"
     wrong.write_text(f"{one} {keys[other]}\n")
     test = example(world="remote", remote=sshd.reached(made, 1, known_hosts=str(wrong)))
-    with pytest.raises(UsageError, match=f"{one}: its key is not the one in {wrong}"):
+    with pytest.raises(UsageError, match=f"{one}: its host key does not match {wrong}"):
         KIND.open(Setting(test, system, deploy(2, None)))
     test = example(world="remote", remote=sshd.reached(made, 1, known_hosts=str(wrong), check=False))
     with KIND.open(Setting(test, system, deploy(2, None))) as world:
@@ -196,7 +196,7 @@ def test_a_python_without_what_servers_need_says_what_to_install(made: sshd.Host
     bare.write_text(f'#!/bin/sh\nexec {sys.executable} -S "$@"\n')
     bare.chmod(0o755)
     test = example(world="remote", remote=sshd.reached(made, 1, python=str(bare)))
-    with pytest.raises(UsageError, match=r"has no msgspec: run there: .* -m pip install msgspec"):
+    with pytest.raises(UsageError, match=r"is missing msgspec: on that host, run .* -m pip install msgspec"):
         KIND.open(Setting(test, system, deploy(2, None)))
 
 
@@ -206,7 +206,9 @@ def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: ssh
     chatty.write_text(f'#!/bin/sh\necho Welcome!\nexec {sys.executable} "$@"\n')
     chatty.chmod(0o755)
     test = example(world="remote", remote=sshd.reached(made, 1, python=str(chatty)))
-    with pytest.raises(UsageError, match=r"says what no agent says: .*: the user's start-up files must print nothing"):
+    with pytest.raises(
+        UsageError, match=r"instead of an agent message: .*: the user's shell startup files must print nothing"
+    ):
         KIND.open(Setting(test, system, deploy(2, None)))
 
 
@@ -222,7 +224,7 @@ def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_al
 @pytest.mark.slow
 def test_several_servers_on_a_host_cannot_be_cut_off_by_its_firewall(made: sshd.Hosts) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 1))
-    with pytest.raises(UsageError, match="it has several servers: leave out --network nftables"):
+    with pytest.raises(UsageError, match="it has several servers: remove --network nftables"):
         KIND.open(Setting(test, system, deploy(2, None)))
 
 

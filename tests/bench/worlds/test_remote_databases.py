@@ -99,7 +99,7 @@ def test_the_problems_of_all_hosts_are_listed_at_once(made: sshd.Hosts) -> None:
         other.stdout.readline()
         with pytest.raises(UsageError, match="the hosts have 4 problems") as raised:
             run(Test(system="etcd", seed=1, remote=remote, binaries={"etcd": "/absent"}))
-    for words in ("db1: port 2379 is in use", "/absent", "db2:2: cannot be reached", "refuses all keys for stranger"):
+    for words in ("db1: port 2379 is in use", "/absent", "db2:2: cannot be reached", "rejected for stranger"):
         assert words in str(raised.value)
 
 

@@ -83,9 +83,9 @@ def variant(recipe: str) -> str:
 @pytest.mark.parametrize(
     ("recipe", "fault", "effect"),
     [
-        ('recipe = "kubectl -n shop"', "kill", "did not answer, then restarted by itself"),
-        ('recipe = "systemctl"', "pause", "did not answer"),
-        ('recipe = "pid files"\ntarget = "services/{node}.pid"', "pause", "did not answer"),
+        ('recipe = "kubectl -n shop"', "kill", "did not respond, then restarted by itself"),
+        ('recipe = "systemctl"', "pause", "did not respond"),
+        ('recipe = "pid files"\ntarget = "services/{node}.pid"', "pause", "did not respond"),
     ],
 )
 def test_recipes(team: Project, recipe: str, fault: str, effect: str) -> None:
@@ -168,7 +168,7 @@ start = 'if mkdir started; then (sleep 1; systemctl kill {node}) & else systemct
     Path("plan.json").write_text('[{"unit": 0, "family": "kill", "at": 0, "lasts": 1, "on": "role:follower"}]')
     _, record = splitbrain("run late.toml --faults plan.json --time 15s --rate 10")
     assert record.grade == "inert", record.sentence
-    assert any("fell silent long after `true`" in warning for warning in record.warnings)
+    assert any("stopped responding long after `true`" in warning for warning in record.warnings)
 
 
 def bench_during(team: Project, fault: str) -> subprocess.Popen[bytes]:

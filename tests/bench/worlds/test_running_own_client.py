@@ -74,4 +74,4 @@ def test_a_comparison_of_the_servers_that_did_not_finish_is_no_pass(
     file.write_text('client = "memory_store:Store"\nrecovery_time = 1\n[nodes]\na = "127.0.0.1:1"')
     result = run(Test(system=str(file), seed=1, faults="none", operations=20, clients=1, rate=1000))
     assert result.record.grade == "unknown"
-    assert result.record.sentence == "the data of the servers could not be compared: a is gone"
+    assert result.record.sentence == "the servers' data could not be compared: a is gone"

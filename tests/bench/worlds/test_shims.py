@@ -483,9 +483,7 @@ def test_go_programs_are_refused(name: str, program: str) -> None:
         path = find(programs_of(database), {})[program]
     except UsageError:
         pytest.skip(f"there is no {program}")
-    assert objection(path).endswith(
-        "is a Go program: it asks the kernel itself for the time and for its disk, not libc"
-    )
+    assert objection(path).endswith("is a Go program, which bypasses libc for clock and file system calls")
 
 
 def test_python_and_scripts_for_it_can_be_deceived(tmp_path: Path) -> None:
@@ -502,17 +500,19 @@ def test_a_static_program_and_one_with_other_rights_are_refused(tmp_path: Path) 
     subprocess.run([*compile_, str(tmp_path / "dynamic")], check=True)
     assert objection(str(tmp_path / "dynamic")) == ""
     (tmp_path / "dynamic").chmod(0o4755)
-    assert "runs with other rights than its caller's" in objection(str(tmp_path / "dynamic"))
+    assert "uses setuid or capabilities" in objection(str(tmp_path / "dynamic"))
     subprocess.run([*compile_, str(tmp_path / "static"), "-static"], check=True)
-    assert objection(str(tmp_path / "static")) == f"{tmp_path}/static is statically linked: it loads no library"
+    assert (
+        objection(str(tmp_path / "static")) == f"{tmp_path}/static is statically linked, so no library can be preloaded"
+    )
 
 
 def test_what_is_no_program_is_an_error_or_refused(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match="there is no such program"):
+    with pytest.raises(UsageError, match="no such program"):
         objection("no-such-program")
     (tmp_path / "text").write_text("nothing")
     (tmp_path / "text").chmod(0o755)
-    assert objection(str(tmp_path / "text")) == f"{tmp_path}/text is no ELF program"
+    assert objection(str(tmp_path / "text")) == f"{tmp_path}/text is not an ELF executable"
 
 
 # Libraries
@@ -520,7 +520,7 @@ def test_what_is_no_program_is_an_error_or_refused(tmp_path: Path) -> None:
 
 def test_without_a_compiler_there_is_a_reason(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(UsageError, match="clock shim: there is no C compiler: install gcc"):
+    with pytest.raises(UsageError, match="clock shim: no C compiler found: install gcc"):
         ClockShim(tmp_path / "clock")
 
 
@@ -536,7 +536,7 @@ def test_a_library_is_compiled_once(tmp_path: Path) -> None:
 def test_a_path_that_the_loader_would_take_for_two_is_refused(tmp_path: Path) -> None:
     spaced = tmp_path / "a b"
     spaced.mkdir()
-    with pytest.raises(UsageError, match="use a path without spaces and colons"):
+    with pytest.raises(UsageError, match="use a path without spaces or colons"):
         ClockShim(spaced / "clock")
 
 

@@ -72,7 +72,7 @@ def test_the_machines_clock_randomness_and_threads_are_refused_in_handlers_only(
         def call(self, ctx: Context) -> None:
             FORBIDDEN[what]()
 
-    with pytest.raises(ContractError, match=rf"s2: .*: {what} would make the run unrepeatable: (use ctx|build)"):
+    with pytest.raises(ContractError, match=rf"s2: .*: {what} would make the run nondeterministic: (use ctx|build)"):
         simulate(Impure)
     if what != "starting a thread":
         FORBIDDEN[what]()
@@ -162,7 +162,7 @@ def _in_parts(self: Node, ctx: Context) -> Iterator[int]:
         (type("Taker", (Node,), {"on_Hello": _later}), r"Taker\.on_Hello is async: write `def`"),
         (type("Taker", (Node,), {"start": _later}), r"Taker\.start is async: write `def`"),
         (type("Taker", (Node,), {"on_timer_x": _in_parts}), r"Taker\.on_timer_x yields: a handler runs to its end"),
-        (type("Taker", (), {}), r"s1 is a Taker, which is no node: write `class Taker\(splitbrain\.Node\)`"),
+        (type("Taker", (), {}), r"s1 is a Taker, not a Node: write `class Taker\(splitbrain\.Node\)`"),
     ],
 )
 def test_handlers_and_messages_are_checked_when_the_world_is_made(node: type[Node], error: str) -> None:
@@ -185,7 +185,7 @@ def doing(act: Callable[[Context], object]) -> type[Node]:
 @pytest.mark.parametrize(
     ("act", "error"),
     [
-        (lambda ctx: ctx.send("s3", Hello(1)), r"s1: .*start at 0.000 s: no node is called 's3': there are s1, s2, c0"),
+        (lambda ctx: ctx.send("s3", Hello(1)), r"s1: .*start at 0.000 s: unknown node 's3': the nodes are s1, s2, c0"),
         (lambda ctx: ctx.send("s2", Hello(1)), r"s1 sent a Hello to s2, but .*Doer has no method on_Hello"),
         (lambda ctx: ctx.send("s2", "hello"), r"s1: .*: a str cannot be sent: it is not a Message"),
         (lambda ctx: ctx.set_timer("ring", 1), r"timer 'ring' would call .*Doer\.on_timer_ring, which does not exist"),
@@ -215,7 +215,7 @@ class Closes(Calls):
 
 
 def test_state_that_cannot_be_pickled_is_found() -> None:
-    with pytest.raises(ContractError, match="s2 keeps its ctx in an attribute"):
+    with pytest.raises(ContractError, match="s2 stores its ctx in an attribute"):
         simulate(Keeps, pickle_nodes=True)
     with pytest.raises(ContractError, match="s2: its state cannot be pickled"):
         simulate(Closes, pickle_nodes=True)
@@ -246,5 +246,5 @@ def test_messages_that_do_not_hold_what_they_say_are_found() -> None:
 
 def test_a_wrong_step_of_a_client_names_the_client() -> None:
     world = World()
-    with pytest.raises(ContractError, match=r"^c0: Teller\.on_invoke at 0.000 s: no node is called 's9'"):
+    with pytest.raises(ContractError, match=r"^c0: Teller\.on_invoke at 0.000 s: unknown node 's9'"):
         world.tell("s9", "say hello")

@@ -91,7 +91,7 @@ def test_a_simulation_within_a_handler_leaves_the_handler_guarded() -> None:
         simulate(lambda: None)
         time.time()
 
-    with pytest.raises(ContractError, match=r"time\.time would make the run unrepeatable"):
+    with pytest.raises(ContractError, match=r"time\.time would make the run nondeterministic"):
         simulate(act)
     assert functions() == ORIGINALS
 

@@ -111,7 +111,7 @@ CHANGES: dict[str, Callable[[Any], object]] = {
     "RANDOM": lambda node: RANDOM.random(),
     "SYSTEM": lambda node: SYSTEM.random(),
     "count": rebind,
-    "default of an argument of default": default,
+    "default argument of default": default,
     "an attribute of own_attribute": own_attribute,
     "cached": lambda node: cached().append(1),
     "lately_cached": lambda node: lately_cached(1).update({len(lately_cached(1)): 1}),
@@ -121,7 +121,7 @@ CHANGES: dict[str, Callable[[Any], object]] = {
 
 @pytest.mark.parametrize("where", CHANGES)
 def test_what_a_node_changes_outside_of_itself_is_named(where: str) -> None:
-    with pytest.raises(ContractError, match=rf"{where}.* (keep it in self|use ctx\.random)"):
+    with pytest.raises(ContractError, match=rf"{where}.* (store it on self|use ctx\.random)"):
         simulate(doing(CHANGES[where]))
 
 

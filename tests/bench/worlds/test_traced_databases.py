@@ -152,7 +152,7 @@ def test_a_server_that_stops_at_a_limit_is_told_the_limit() -> None:
     with pytest.raises(ContractError) as raised:
         simulated("with_message_queue")
     assert "called mq_open, which is not simulated" in str(raised.value)
-    assert raised.value.__notes__[0].startswith("this limit of the simulator may be the cause")
+    assert raised.value.__notes__[0].startswith("this simulator limitation may be the cause")
 
 
 @pytest.mark.slow
@@ -215,10 +215,10 @@ def test_a_plan_with_a_fault_that_the_system_does_not_tolerate_says_what_to_chan
 @pytest.mark.parametrize(
     ("variant", "options", "error"),
     [
-        ("sharing", {}, "shares memory with Splitbrain, so it cannot be simulated: use --world local"),
-        ("plain", {"faults": "files.limit", "beyond_tolerance": True}, "files.limit: this is not simulated"),
-        ("plain", {"faults": "packets.corrupt", "beyond_tolerance": True}, "use --world local --network namespaces"),
-        ("plain", {"network": "proxies"}, "--network proxies is for --world local"),
+        ("sharing", {}, "shares memory with Splitbrain, so it cannot be simulated: use --mode real"),
+        ("plain", {"faults": "files.limit", "beyond_tolerance": True}, "files.limit: not supported in simulated mode"),
+        ("plain", {"faults": "packets.corrupt", "beyond_tolerance": True}, "use --mode real --network namespaces"),
+        ("plain", {"network": "proxies"}, "--network proxies requires --mode real"),
     ],
 )
 def test_what_is_not_simulated_is_refused(variant: str, options: dict[str, Any], error: str) -> None:

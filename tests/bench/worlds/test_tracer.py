@@ -224,7 +224,7 @@ def test_a_failure_of_the_tracer_is_one_sentence(tmp_path: Path) -> None:
 
 def test_the_self_test_names_a_platform_without_a_tracer(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tracer.platform, "machine", lambda: "aarch64")
-    assert self_test.obstacle.__wrapped__() == "the tracer needs Linux on x86-64, and this is linux on aarch64"
+    assert self_test.obstacle.__wrapped__() == "the tracer needs Linux on x86-64, but this is linux on aarch64"
 
 
 def test_programs_see_only_the_processes_of_the_tracer(tmp_path: Path) -> None:

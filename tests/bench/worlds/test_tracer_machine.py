@@ -72,7 +72,7 @@ def test_memory_that_processes_share_counts_once(server: Server) -> None:
 
 def test_a_bad_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SPLITBRAIN_MAX_LOG", "1GB")
-    with pytest.raises(UsageError, match=r"^SPLITBRAIN_MAX_LOG is '1GB': give a number of megabytes"):
+    with pytest.raises(UsageError, match=r"^SPLITBRAIN_MAX_LOG is '1GB': set it to a number of megabytes"):
         require_tracer()
 
 

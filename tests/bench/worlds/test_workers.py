@@ -145,11 +145,11 @@ def test_groups_start_in_order_and_only_a_server_that_a_client_names_is_recorded
 @pytest.mark.parametrize(
     ("declared", "error"),
     [
-        ({"refused": KeyError}, "give a tuple of exception classes"),
-        ({"groups": (Group(),)}, "give groups by name"),
-        ({"groups": {"c": Group()}}, "cannot name servers"),
-        ({"groups": {"store": Group(0)}}, "give 1 or more"),
-        ({"groups": {"store": Group(clients=False)}}, "clients have no server to ask"),
+        ({"refused": KeyError}, "use a tuple of exception classes"),
+        ({"groups": (Group(),)}, "use a dictionary of groups"),
+        ({"groups": {"c": Group()}}, "not a valid group name"),
+        ({"groups": {"store": Group(0)}}, "use 1 or more"),
+        ({"groups": {"store": Group(clients=False)}}, "clients have no server to connect to"),
     ],
 )
 def test_declarations_that_make_no_sense_are_refused(declared, error):

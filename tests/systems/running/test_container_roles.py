@@ -58,7 +58,7 @@ def test_programs_tell_the_client_and_the_servers(programs: dict[str, str], clie
 
 def test_two_databases_are_a_question() -> None:
     containers = [occupied("postgres"), occupied("etcd")]
-    with pytest.raises(UsageError, match=r"it has etcd and postgres: .* compose\.yaml#etcd"):
+    with pytest.raises(UsageError, match=r"found etcd and postgres: .* compose\.yaml#etcd"):
         client_for(containers, "")
     assert client_for(containers, "postgresql") == "postgres"
 

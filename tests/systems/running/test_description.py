@@ -90,7 +90,7 @@ def test_passwords_of_the_environment_and_of_files(monkeypatch: pytest.MonkeyPat
         (f'recipe = "docker"\n{NODES}[commands]\ncontinue = ""', "pause has no undo"),
         (f'{NODES}[commands]\nlogs = "x {{name}}"', "logs cannot use {name}"),
         (f'recepe = "docker"\n{NODES}', "did you mean recipe"),
-        (f'recipe = "dokker"\n{NODES}', "no recipe 'dokker'"),
+        (f'recipe = "dokker"\n{NODES}', "unknown recipe 'dokker'"),
         (f'{NODES}password = "xyzzy"', "move it above"),
         (f'{NODES}c = "127.0.0.1:1"', "another node has the address"),
         (f'password = "${{NOT_SET}}"\n{NODES}', "set the environment variable NOT_SET"),
@@ -174,7 +174,7 @@ def test_a_pod_without_an_owner_is_not_deleted_and_the_context_is_pinned() -> No
         families(faults="kill")
     Path("get.json").write_text('{"kind": "Pod", "metadata": {"ownerReferences": [{"kind": "StatefulSet"}]}}')
     assert families(faults="kill") == {"kill"}
-    with pytest.raises(UsageError, match=r"no fault can be injected: .*name kill in --faults"):
+    with pytest.raises(UsageError, match=r"no fault can be injected: .*list kill in --faults"):
         families()
 
 

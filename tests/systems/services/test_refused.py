@@ -14,11 +14,11 @@ from splitbrain import ContractError, Invocation, Site, System, Test, UsageError
 
 REFUSED = {
     "signal": "ended the program with SIGTERM",
-    "database": "stray.db' to write to, which is not simulated",
-    "process": "uses a process, which is not simulated: a simulated node is one process: try it with --world local",
+    "database": "stray.db' for writing, which is not simulated",
+    "process": "uses a process, which is not simulated: a simulated node is one process: try it with --mode real",
     "subprocess": "uses a process, which is not simulated",
     "stranger": "uses the host 'example.org', which is not simulated: the simulated network has s1, s2, s3",
-    "elsewhere": "to write to, which is not simulated: keep files in the directory that `main` is given",
+    "elsewhere": "for writing, which is not simulated: write to the directory passed to `main`",
     "stop": "has ended with RuntimeError: Event loop stopped before Future completed.",
     "leave": "the program called sys.exit(3)",
 }
@@ -34,7 +34,10 @@ def test_what_is_not_simulated_is_refused(name: str) -> None:
 
 
 def test_a_main_that_ends_ends_the_run() -> None:
-    for main, reason in ((returns, "has returned"), (fails, "has ended with ZeroDivisionError")):
+    for main, reason in (
+        (returns, "returned, but a server must keep running"),
+        (fails, "has ended with ZeroDivisionError"),
+    ):
         system = service("x", main, called_service.Session)
         with pytest.raises(ContractError, match=reason), simulated(system) as asked:
             asked.simulation.advance(10**9)
@@ -49,7 +52,7 @@ async def fails(name: str, port: int, peers: tuple[str, ...], directory: str) ->
 
 
 def test_what_nodes_could_not_find_again_is_told_at_once() -> None:
-    with pytest.raises(UsageError, match="define it outside of functions"):
+    with pytest.raises(UsageError, match="define it at module level"):
         service("x", lambda *_: returns("", 0, (), ""), called_service.Session)
 
 
@@ -64,7 +67,7 @@ def test_an_exception_that_a_session_does_not_foresee_says_how_to_list_it() -> N
     odd = service("x", called_service.main, Odd)
     with simulated(odd) as asked, pytest.raises(ContractError) as error:
         asked.ask("clocks", "s1")
-    assert "Odd raised sqlite3.DatabaseError: locked; if nobody knows then whether the operation" in str(error.value)
+    assert "Odd raised sqlite3.DatabaseError: locked; if this exception means" in str(error.value)
     assert "list it in the class: unknown = (OSError, EOFError, sqlite3.DatabaseError)" in str(error.value)
 
 

@@ -93,8 +93,8 @@ def test_a_server_that_ignores_the_end_of_file_hangs_and_the_line_is_named() -> 
 def test_an_exception_that_asyncio_only_logs_is_a_warning_unless_a_connection_failed() -> None:
     record = ran("raising").record
     assert record.grade == "valid"
-    (warning,) = (each for each in record.warnings if "a task of" in each)
-    assert warning.startswith("a task of s1 ended with KeyError at small_services.py:")
+    (warning,) = (each for each in record.warnings if "a task on" in each)
+    assert warning.startswith("a task on s1 raised KeyError at small_services.py:")
 
 
 @pytest.mark.slow

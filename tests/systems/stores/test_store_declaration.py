@@ -103,7 +103,7 @@ def test_user_code_with_io_never_runs_in_the_bench() -> None:
         (lambda: adapter(["kvd"]), "a string or a function"),
         (lambda: adapter({"primary": "kvd"}), "same names"),
         (lambda: adapter(peer="{peers}"), "unknown field {peers}"),
-        (lambda: adapter(writes_to="primary"), "choose among n1"),
+        (lambda: adapter(writes_to="primary"), "choose from n1"),
         (lambda: adapter(port=0), "pass `port`"),
         (lambda: adapter(client=Redis), "pass Http"),
         (lambda: adapter(files={"../conf": ""}), "outside"),

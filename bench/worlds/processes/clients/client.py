@@ -141,7 +141,7 @@ class Client:
     def _explained(self, error: BaseException) -> BaseException:
         if not isinstance(error, Exception) or isinstance(error, SplitbrainError) or out_of_files(error):
             return error
-        advice = "raise Unknown where nobody knows whether the operation has happened, or name its class in `unknown`"
+        advice = "raise Unknown if the operation may have taken effect, or list the exception class in `unknown`"
         said = f"client {self.name}: {type(error).__name__}: {error}"
         explained = ContractError(said if is_mistake(error) else f"{said}; {advice}")
         explained.__cause__ = error

@@ -121,7 +121,7 @@ class Processes:
                 self._control.send((number, place))
                 socket.send_fds(self._descriptors, [b"."], [its.fileno()])
             except OSError:
-                raise WorldError("the process that starts clients has ended") from None
+                raise WorldError("the client launcher process exited") from None
             line = self._process.line(ours)
         return Worker(line, partial(self._end, number, line), partial(self._request, Interrupt(number)))
 

@@ -18,7 +18,9 @@ from ...file_limit import out_of_files
 
 REST: Final = 0.05
 """Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
-ADVICE: Final = "clients are processes; if they need the bench's memory, set `shares_memory = True` in the adapter"
+ADVICE: Final = (
+    "clients run in separate processes; to run them in Splitbrain's process, set `shares_memory = True` in the adapter"
+)
 
 Result: TypeAlias = tuple[Outcome, Value, str | None]
 """The outcome of an operation, its output and its error."""

@@ -291,8 +291,8 @@ def _obey(session: Session, order: Order) -> bytes:
         return pickle.dumps(answer)
     except Exception:
         _, _, f, *_, node = order[0]
-        what = f"client {node} answered {f} with {answer[1]!r:.80}"
-        raise ContractError(f"{what}: give None, a number, a text, or a list or dictionary of these") from None
+        what = f"client {node} returned {answer[1]!r:.80} for {f}"
+        raise ContractError(f"{what}: return None, a number, a string, or a list or dictionary of these") from None
 
 
 def _call(database: Database, call: Call) -> Any:

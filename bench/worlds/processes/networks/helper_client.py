@@ -42,7 +42,7 @@ class Between:
         try:
             verdict, self.ready = self.ask(os.getpid(), *arguments)
             if verdict != "ready":
-                raise UsageError(f"no network of {name}: {self.ready}: use --network loopback")
+                raise UsageError(f"--network {name} is unavailable: {self.ready}: use --network loopback")
         except BaseException:
             self.close()
             raise
@@ -79,4 +79,4 @@ class Between:
         self._control.close()
 
     def _ended(self) -> WorldError:
-        return WorldError(f"the process between the nodes (--network {self._name}) has ended, or hangs")
+        return WorldError(f"the network helper process (--network {self._name}) exited or is not responding")

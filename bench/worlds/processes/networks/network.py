@@ -140,7 +140,7 @@ class Namespaces:
         self.wire = CARRIED[kind.name]
         self._way, reason = _way_in(kind)
         if reason:
-            raise UsageError(f"no network of {kind.name}: {reason}: use --network loopback")
+            raise UsageError(f"--network {kind.name} is unavailable: {reason}: use --network loopback")
         file = None if capture is None else str(capture.absolute())
         self._between = Between(kind.name, self._way, kind.module, own, tuple(nodes), seed, file)
         self._places: dict[str, tuple[str, str]] = self._between.ready
@@ -267,11 +267,11 @@ def _way_in(kind: NetworkKind) -> tuple[Sequence[str], str]:
     """The first of WAYS that works here, and "", or why none does."""
     absent = [tool for tool in kind.tools if shutil.which(tool) is None]
     if absent:
-        return (), f"there is no {', '.join(absent)} here (Debian: {kind.packages})"
+        return (), f"{', '.join(absent)} not found (Debian: {kind.packages})"
     reason = ""
     for way in WAYS:
         done = subprocess.run([*way, "sh", "-c", kind.probe], capture_output=True, text=True)
         if done.returncode == 0:
             return way, ""
-        reason = done.stderr.strip().partition("\n")[0] or f"{way[0]} fails"
+        reason = done.stderr.strip().partition("\n")[0] or f"{way[0]} failed"
     return (), reason

@@ -146,7 +146,7 @@ class Switch:
             try:
                 self._capture.write(frame, time.time_ns())
             except OSError as error:
-                sys.stderr.write(f"splitbrain: network.pcap: no more packets are written: {error.strerror}\n")
+                sys.stderr.write(f"splitbrain: network.pcap: packet capture stopped: {error.strerror}\n")
                 self._capture = None
 
 

@@ -53,7 +53,7 @@ class DiskShim:
     def __init__(self, control: Path, below: Path, seed: int = 0) -> None:
         directory = os.fsencode(os.path.join(below.resolve(), ""))
         if len(directory) >= _LONGEST:
-            raise UsageError(f"disk shim: the path of the directory is longer than {_LONGEST} bytes")
+            raise UsageError(f"disk shim: the directory path is longer than {_LONGEST} bytes")
         self._library = library("disk", control.parent)
         self._page = Page(control, _BELOW * WORD + _LONGEST)
         self._page.memory[_BELOW * WORD : _BELOW * WORD + len(directory)] = directory

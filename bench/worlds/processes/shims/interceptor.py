@@ -41,7 +41,7 @@ class Interceptor:
     def __init__(self, control: Path, *, syncs: bool = False, route: Callable[[Place], Place] | None = None) -> None:
         machine = os.uname().machine
         if machine not in seccomp.MACHINES:
-            raise UsageError(f"power failures and proxies need {' or '.join(seccomp.MACHINES)}, and this is {machine}")
+            raise UsageError(f"power failures and proxies need {' or '.join(seccomp.MACHINES)}, but this is {machine}")
         self.stalled = False
         self._route = route
         self._connect = seccomp.MACHINES[machine].connect

@@ -24,7 +24,7 @@ def library(name: str, directory: Path) -> Path:
     """
     directory = directory.resolve()
     if any(each in str(directory) for each in APART):
-        raise UsageError(f"{directory}: a library cannot be loaded from here; use a path without spaces and colons")
+        raise UsageError(f"{directory}: a library cannot be loaded from here; use a path without spaces or colons")
     source = Path(__file__).with_name(f"{name}.c")
     text = b"".join(file.read_bytes() for file in (source, *sorted(source.parent.glob("*.h"))))
     compiled = directory / f"{name}-{hashlib.blake2b(text, digest_size=6).hexdigest()}.so"
@@ -40,7 +40,7 @@ def preloading(compiled: Path, variable: str, control: Path) -> Mapping[str, str
 
 def missing() -> str:
     """Why nothing can be compiled here, "" if it can."""
-    return "" if _compiler() else "there is no C compiler: install gcc (Debian: apt-get install gcc libc6-dev)"
+    return "" if _compiler() else "no C compiler found: install gcc (Debian: apt-get install gcc libc6-dev)"
 
 
 def _compile(source: Path, into: Path) -> None:

@@ -26,7 +26,7 @@ def objection(program: str) -> str:
     for _ in range(_MOST):
         path = shutil.which(program)
         if path is None:
-            raise UsageError(f"{program}: there is no such program")
+            raise UsageError(f"{program}: no such program")
         try:
             with open(path, "rb") as file:
                 script = _interpreter_of_script(file)
@@ -35,7 +35,7 @@ def objection(program: str) -> str:
         except OSError as error:
             raise UsageError(f"{error.filename or path}: cannot be read ({error.strerror})") from None
         program = script
-    return f"{program}: too many interpreters of scripts, one after the other"
+    return f"{program}: too many nested script interpreters"
 
 
 def together(*environments: Mapping[str, str]) -> dict[str, str]:
@@ -60,18 +60,18 @@ def _of_binary(path: Path, file: BinaryIO) -> str:
     with open(sys.executable, "rb") as own:
         ours = _identity(own)
     if kind is None:
-        return f"{path} is no ELF program"
+        return f"{path} is not an ELF executable"
     if kind != ours:
-        return f"{path} is for another processor or another size of words than this Python"
+        return f"{path} has a different architecture or word size than this Python"
     loader, sections = _loader(file), set(_sections(file))
     if b".go.buildinfo" in sections or b".note.go.buildid" in sections:
-        return f"{path} is a Go program: it asks the kernel itself for the time and for its disk, not libc"
+        return f"{path} is a Go program, which bypasses libc for clock and file system calls"
     if not loader:
-        return f"{path} is statically linked: it loads no library"
+        return f"{path} is statically linked, so no library can be preloaded"
     if b"musl" in loader:
-        return f"{path} is linked with musl, and the shims are for glibc"
+        return f"{path} is linked with musl, but the shims need glibc"
     if _privileged(path):
-        return f"{path} runs with other rights than its caller's (setuid or capabilities): it loads no foreign library"
+        return f"{path} uses setuid or capabilities, so no library can be preloaded"
     return ""
 
 

@@ -29,14 +29,14 @@ class Difference(msgspec.Struct, frozen=True):
 def differences_of(name: str, before: State, after: State, *, is_server: bool) -> Iterator[Difference]:
     """The differences of one container. Those of a container beside the servers, such as a job, are no faults."""
     if after.status != before.status:
-        yield Difference(f"{name} is {after.status}, and was {before.status}", is_server and after.status != "running")
+        yield Difference(f"{name} is {after.status}, but was {before.status}", is_server and after.status != "running")
         return
     if after.id != before.id:
-        yield Difference(f"{name} is another container ({after.id}, before {before.id})")
+        yield Difference(f"{name} is a different container ({after.id}, previously {before.id})")
     if after.addresses != before.addresses:
-        yield Difference(f"{name} is at {' and '.join(after.addresses)}, and was at {' and '.join(before.addresses)}")
+        yield Difference(f"{name} is at {' and '.join(after.addresses)}, but was at {' and '.join(before.addresses)}")
     if is_less_healthy(before, after) and after.fails:
-        yield Difference(f"{name} fails its health check, and was healthy", is_server)
+        yield Difference(f"{name} fails its health check, but was healthy", is_server)
     elif is_less_healthy(before, after):
         yield Difference(f"{name} is marked as {after.health} until its next health check")
     if before.rules is not None and after.rules is not None:

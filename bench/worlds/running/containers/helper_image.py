@@ -35,7 +35,7 @@ def helper_image(engine: Engine, *, with_nft: bool) -> str:
     fits = sys.platform == "linux" and engine.architecture() in (machine, _MACHINES.get(machine))
     if not fits or (with_nft and not nft):
         either = "install nftables, or " * (sys.platform == "linux" and not nft)
-        raise UsageError(f"a helper container is needed: {either}make its image with `{ADVICE}`")
+        raise UsageError(f"a helper container is needed: {either}build its image with `{ADVICE}`")
     programs = {"python3": os.path.realpath(sys.executable), **({"nft": nft} if nft else {})}
     modules = output_of((programs["python3"], *PYTHON, "-c", _MODULES)).decode().splitlines()
     versions = [(path, os.stat(path).st_mtime) for path in (*programs.values(), *modules)]

@@ -19,7 +19,7 @@ from .namespaces import beside, nsenter
 from .rules import LISTING, listed
 
 GONE: Final = State(id="", status="gone")
-GO_BACK: Final = "let it lead to the run's engine again (see `docker context ls`)"
+GO_BACK: Final = "switch back to the run's engine (see `docker context ls`)"
 
 
 class Snapshot(msgspec.Struct, frozen=True):
@@ -95,10 +95,10 @@ class Inspector:
             with suppress(UsageError):
                 identity = self._identities.get(engine, "") and engine.identity()
             if identity and identity != self._identities[engine]:
-                return f"`{engine.line}` leads to another engine than at the start of the run: {GO_BACK}"
+                return f"`{engine.line}` points to a different engine than at the start of the run: {GO_BACK}"
             with suppress(UsageError):  # a silent engine shows itself by the commands that fail
                 if names and not identity and not engine.inspect(names.values()):
-                    return f"`{engine.line}` knows none of the run's containers: {GO_BACK}"
+                    return f"`{engine.line}` finds none of the run's containers: {GO_BACK}"
         return ""
 
     def _containers(self) -> dict[str, Container]:

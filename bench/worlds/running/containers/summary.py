@@ -12,17 +12,17 @@ def summary(
     """A line for each server and proxy, and one for all other containers. `addresses` include those of the proxies."""
     if (containers := cluster.containers) is None:
         return []
-    faults = f"will get {', '.join(families)}" if families else "gets no fault from Splitbrain"
+    faults = f"faults: {', '.join(families)}" if families else "no faults from Splitbrain"
     lines = [
         f"{node}: {cluster.client} {statuses[node].role or 'server'} in {member.name} ({member.id}) "
         f"at {addresses[node]}, {faults}"
         for node, member in containers.servers.items()
     ]
     lines += [
-        f"{name}: proxy in {member.name} at {addresses[name]}, takes all operations and gets no fault"
+        f"{name}: proxy in {member.name} at {addresses[name]}, receives all operations, no faults"
         for name, member in containers.others.items()
         if name in addresses
     ]
     alone = [name for name in containers.others if name not in addresses]
     alone += [f"{name} (not running)" for name in containers.ended]
-    return [*lines, f"left alone: {', '.join(alone)}"] if alone else lines
+    return [*lines, f"not targeted: {', '.join(alone)}"] if alone else lines

@@ -21,8 +21,8 @@ def may_change(machine: Machine, path: Any, folder: int | None = None) -> str:
     if whole == os.devnull or _is_compiled(whole):
         return ""
     raise refuse(
-        f"{os.fsdecode(path)!r} to write to",
-        "keep files in the directory that `main` is given, or in that of `tempfile`: servers share all others",
+        f"{os.fsdecode(path)!r} for writing",
+        "write to the directory passed to `main`, or use `tempfile`: all other directories are shared between servers",
     )
 
 

@@ -87,13 +87,13 @@ def _fcntl(end: Endpoint, command: int, argument: Any = 0) -> int:
     elif command == fcntl.F_SETFD:
         end.inheritable = not argument & fcntl.FD_CLOEXEC
     else:
-        raise refuse(f"fcntl command {command} on a socket or pipe", "try it with --world local")
+        raise refuse(f"fcntl command {command} on a socket or pipe", "try it with --mode real")
     return 0
 
 
 def _ioctl(end: Endpoint, request: int, argument: Any = 0, mutate: bool = True) -> Any:
     if request != termios.FIONREAD:
-        raise refuse(f"ioctl request {request:#x} on a socket or pipe", "try it with --world local")
+        raise refuse(f"ioctl request {request:#x} on a socket or pipe", "try it with --mode real")
     unread = struct.pack("i", end.unread())
     if isinstance(argument, bytes | str) or not mutate:
         return unread

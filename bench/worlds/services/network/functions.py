@@ -22,7 +22,7 @@ from .tls import wrap_bio
 def _pair(machine: Machine, family: int | None = None, type: int = socket.SOCK_STREAM, proto: int = 0) -> Any:
     """As `socket.socketpair`."""
     if type & 0xF != socket.SOCK_STREAM:
-        raise refuse("a socket pair for datagrams", "use a pair of streams, or bind two sockets")
+        raise refuse("a datagram socket pair", "use a stream socket pair, or bind two sockets")
     return tuple(Socket(-1, type, proto, machine.network.file(end)) for end in machine.network.new_pair())
 
 
@@ -43,7 +43,7 @@ NEW_CONNECTION: Final = Connection.__init__
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     os: {
         "eventfd": refused("os.eventfd", "use `os.pipe` or `socket.socketpair`"),
-        "dup2": refused("os.dup2", "the numbers of files belong to all nodes, so use `os.dup`"),
+        "dup2": refused("os.dup2", "file descriptors are shared by all nodes, so use `os.dup`"),
     },
     select: {"select": wait_for_files, "poll": Poll},
     socket: {
@@ -64,5 +64,5 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
 METHODS: Final[dict[tuple[Any, str], Any]] = {
     (Connection, "__init__"): _new_connection,
     (ssl.SSLContext, "wrap_bio"): wrap_bio,
-    (ssl.SSLContext, "wrap_socket"): refused("SSLContext.wrap_socket", "use the `ssl` of asyncio's streams"),
+    (ssl.SSLContext, "wrap_socket"): refused("SSLContext.wrap_socket", "use the `ssl` argument of asyncio's streams"),
 }

@@ -83,7 +83,7 @@ class Epoll(Poll):
 
     def register(self, fd: Any, eventmask: int = POLLIN | POLLOUT) -> None:
         if eventmask & (select.EPOLLET | select.EPOLLONESHOT):
-            raise refuse("select.epoll with EPOLLET or EPOLLONESHOT", "use `selectors`, or --world local")
+            raise refuse("select.epoll with EPOLLET or EPOLLONESHOT", "use `selectors`, or --mode real")
         watchable(self._machine, number_of(fd))
         super().register(fd, eventmask)
 

@@ -210,7 +210,7 @@ class Socket(socket.socket):
 
     def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
         if any((level, kind) not in ADDRESSES for level, kind, _ in ancdata):
-            raise refuse("socket.sendmsg of more than data", "a simulated node is one process")
+            raise refuse("socket.sendmsg with ancillary data", "a simulated node is one process")
         data = b"".join(buffers)
         return self.send(data, flags) if address is None else self.sendto(data, address)
 

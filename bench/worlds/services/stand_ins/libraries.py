@@ -18,17 +18,17 @@ from .sqlite import SQLITE
 IMPORT: Final = builtins.__import__
 GET_CODE: Final = SourceFileLoader.get_code
 EXECUTE: Final = SourceFileLoader.exec_module
-GRPC: Final = refused("grpcio with its sockets in C", "use grpclib, or --world local")
+GRPC: Final = refused("grpcio with its native sockets", "use grpclib, or --mode real")
 
 LIBRARIES: Final[dict[str, dict[str, Any]]] = {
     "uvloop": {
         "run": lambda machine, main, **options: asyncio.run(main, debug=options.get("debug")),
         "new_event_loop": lambda machine: asyncio.SelectorEventLoop(),
-        "Loop.__init__": refused("uvloop.Loop", "call `uvloop.new_event_loop`, which gives asyncio's loop here"),
+        "Loop.__init__": refused("uvloop.Loop", "call `uvloop.new_event_loop`, which returns asyncio's loop here"),
     },
     "grpc": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
     "grpc.aio": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
-    "zmq": {"Socket.__init__": refused("ZeroMQ with its sockets in C", "use --world local")},
+    "zmq": {"Socket.__init__": refused("ZeroMQ with its native sockets", "use --mode real")},
 }
 """Stand-ins for functions and methods by module. They are installed once the module is loaded."""
 

@@ -19,7 +19,7 @@ from ..machine.machine import Machine, PowerCut, outside
 from ..machine.refusal import line_of, refuse, refused
 from ..network.endpoints import failed
 
-ALONE: Final = "a simulated node is one process: try it with --world local"
+ALONE: Final = "a simulated node is one process: try it with --mode real"
 HARMLESS: Final = {"SIGCHLD", "SIGCONT", "SIGPIPE", "SIGURG", "SIGWINCH"}
 """Signals that do not end a Python process that has no handler for them."""
 NAMES: Final = {int(each): each.name for each in signal.Signals}
@@ -71,7 +71,9 @@ def _exit(machine: Machine, code: int) -> NoReturn:
     """End the real process, as `os._exit` promises, but never in silence or with the exit code of a pass."""
     with outside():
         where = line_of(sys._getframe())
-        os.write(2, f"splitbrain: {where} called os._exit({code}), which ends Splitbrain too: use sys.exit\n".encode())
+        os.write(
+            2, f"splitbrain: {where} called os._exit({code}), which also terminates Splitbrain: use sys.exit\n".encode()
+        )
         os._exit(1)
 
 

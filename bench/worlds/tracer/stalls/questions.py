@@ -50,7 +50,11 @@ class StallQuestions:
             status = (path := self._locate(path)).stat()
             code, runtime, breakpoints = _read(path, (status.st_ino, status.st_size, status.st_mtime_ns))
         except (OSError, ValueError, LookupError, ELFError, struct.error):
-            self._warn(server, f"ran {path.name}, whose code is not understood, so threads stand only at its calls")
+            self._warn(
+                server,
+                f"ran {path.name}, whose machine code cannot be analyzed, so its threads are suspended only at system "
+                "calls",
+            )
             return b""
         self._files.append(code)
         return _HEAD.pack(len(self._files) - 1, False, *runtime) + breakpoints
