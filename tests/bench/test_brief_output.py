@@ -55,7 +55,7 @@ def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
     lines = printed(0, "run", system, "--seed", seed)
     assert len(lines) <= 8
     assert "VALID  " in lines[1]
-    assert f"Again: splitbrain run {system} --seed {seed}" in lines[-2]
+    assert f"Reproduce: splitbrain run {system} --seed {seed}" in lines[-2]
     assert not any("warning" in line for line in lines)
 
 
@@ -150,7 +150,7 @@ def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     printed(0, "run", "ping_pong", "--seed", 1)
     lines = printed(1, "campaign", *STALE, "--seed", 3, "--seeds", 2, "--processes", 1)
     assert "1 × raft: stale read" in lines
-    assert lines[-1].startswith("1 new cause: 1 passed, 1 failed in ")
+    assert lines[-1].startswith("1 new failure group: 1 passed, 1 failed in ")
     assert printed(1, "explain", "-q")[0].endswith("seed 4)")
     assert len(printed(0, "campaign", "ping_pong", "--seeds", 2, "--processes", 1, "--faults", "none")) <= 6
     too_short = ("raft", "--name", "short", "--seeds", 1, "--processes", 1, "--faults", "none", "--time", "1ms")

@@ -72,7 +72,7 @@ def test_the_list_of_faults_begins_with_the_seven_kinds(printed):
 def test_a_run_that_proves_nothing_says_what_to_do(printed):
     Path("late.json").write_text('[{"family": "kill", "on": "s1", "at": "9s", "lasts": "1s"}]')
     text = printed(2, "run raft --faults late.json --operations 5 --seed 1")
-    assert "INERT" in text
+    assert "INCONCLUSIVE" in text
     assert "This run tested no fault. Try" in text
 
 

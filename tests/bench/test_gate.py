@@ -104,7 +104,7 @@ def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(capsys):
     assert check("h.edn", "--workload", "set") == 254
     assert capsys.readouterr().err.endswith("--f sync=none\n")
     assert check("h.edn", "--workload", "set", "--f", "sync=none") == 0
-    assert "--f left out 1 of 3 operations" in capsys.readouterr().out
+    assert "--f excluded 1 of 3 operations" in capsys.readouterr().out
 
 
 def test_the_first_misfit_is_named_at_the_line_of_its_answer(capsys):

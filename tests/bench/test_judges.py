@@ -72,7 +72,7 @@ def test_no_module_of_a_stranger_is_imported(
     assert check("one") == 0
     out = capsys.readouterr().out
     assert "stranger" not in sys.modules
-    assert "note: the workload stranger:WORKLOAD of this run is not loaded by itself; --workload stranger" in out
+    assert "note: this run's workload stranger:WORKLOAD is not loaded automatically; pass --workload stranger" in out
     monkeypatch.syspath_prepend(".")
     assert check("one", "--workload", "stranger:WORKLOAD") == 0
     assert "stranger" in sys.modules

@@ -113,7 +113,7 @@ def test_transactions_are_judged_at_the_levels_that_the_store_names(capsys: pyte
     assert check(stale("(:read-committed)"), "--level", "strict-serializable") == 1
     assert check(stale("[:serializable\n  :strong-snapshot-isolation]")) == 1
     assert check(stale("[:cursor-stability]")) == 2
-    assert "cursor-stability, which is not judged: choose a level with --level" in capsys.readouterr().out
+    assert "cursor-stability, which is not supported: choose a level with --level" in capsys.readouterr().out
 
 
 def test_the_level_is_also_found_in_the_binary_file_of_the_test() -> None:
@@ -133,7 +133,7 @@ def test_the_level_is_also_found_in_the_binary_file_of_the_test() -> None:
 def test_the_availability_that_the_store_names_is_required(capsys: pytest.CaptureFixture[str]) -> None:
     assert check(store("pn-counter", 7, ":availability 0.8")) == 0
     assert check(store("pn-counter", 7, ":availability :total")) == 1
-    assert "5 of 6 operations were ok, but the test asks for 100.00%" in capsys.readouterr().out
+    assert "5 of 6 operations succeeded, but the test requires 100.00%" in capsys.readouterr().out
 
 
 def test_a_test_that_was_killed_has_no_final_reads() -> None:

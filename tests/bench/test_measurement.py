@@ -123,8 +123,8 @@ def test_the_headline_says_that_there_was_no_failover() -> None:
     assert record.grade == "valid"
     assert "0 failovers; faults: 1 pause" in record.sentence
     assert (
-        "no failover before the heal, although faults took the leader away for up to "
-        "60 ms: let the faults of the plan last longer"
+        "no failover was tested, although the leader was unavailable for up to "
+        "60 ms: lengthen the faults in the schedule"
     ) in record.sentence
     assert (
         "no failover"
@@ -326,7 +326,7 @@ def test_a_fault_after_the_heal_does_not_make_up_for_faults_that_turned_all_clie
 def test_writes_after_a_permanent_crash_are_counted_apart():
     tested = run("paxos", faults=[Fault(family="crash", on="s5", at="100ms", lasts="1s")], operations=30).record.tested
     assert tested.writes_during_faults == 0 < tested.writes_after_crashes <= tested.writes
-    assert f"0 writes during faults ({tested.writes_after_crashes} more with only permanent crashes)" in tested.phrase
+    assert f"0 writes during faults ({tested.writes_after_crashes} more after permanent crashes)" in tested.phrase
 
 
 def test_the_verdict_covers_the_data_and_the_shard_master():

@@ -21,7 +21,7 @@ def test_an_explicit_time_is_used_up():
 
 
 def test_the_result_names_the_limit_that_ended_the_run():
-    assert "until the cap of 10 operations" in run("exactly_once", faults="none", operations=10).record.sentence
+    assert "reached --operations 10" in run("exactly_once", faults="none", operations=10).record.sentence
     assert (
         "of 500 operations: pass --time" in run("exactly_once", faults="none", operations=500, rate=1).record.sentence
     )

@@ -13,7 +13,7 @@ from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.reports.record import Finding, Liveness
 
 LIVE = Liveness(promised=True, met=True, sentence="served")
-DEAD = Liveness(promised=True, met=False, sentence="client c0: no read was ok within 5 s")
+DEAD = Liveness(promised=True, met=False, sentence="client c0: no read succeeded within 5 s")
 PLAN = (Fault(unit=0, family="kill", at=0, lasts=1),)
 HIT, MISSED = (Effect(unit=0, family="kill", count=1),), (Effect(unit=0, family="kill"),)
 BROKEN = Finding(monitor="one-primary", sentence="two of them", node="s1", time=1)
@@ -53,7 +53,7 @@ def test_a_run_in_which_nothing_succeeded_under_faults_is_vacuous() -> None:
     hit = (Effect(unit=0, family="kill", count=1, started=50, stopped=90),)
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=100)
     assert grade == "vacuous"
-    assert sentence.startswith("hardly anything succeeded under faults: 0 of 50 operations")
+    assert sentence.startswith("too few operations succeeded under faults (0 of 50,")
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=150)
     assert (grade, sentence) == ("valid", "it is valid")
 
@@ -63,9 +63,9 @@ def test_a_run_in_which_nothing_succeeded_under_faults_is_vacuous() -> None:
     [
         ([VALID, INVALID], [], LIVE, "it is invalid"),
         ([VALID], [BROKEN], LIVE, "invariant one-primary broken at s1: two of them"),
-        ([VALID], [], DEAD, "no recovery after the faults: client c0: no read was ok within 5 s"),
-        ([UNKNOWN], [], DEAD, "no recovery after the faults: client c0: no read was ok within 5 s"),
-        ([INVALID], [BROKEN], DEAD, "it is invalid (and 2 more findings)"),
+        ([VALID], [], DEAD, "no recovery after the faults: client c0: no read succeeded within 5 s"),
+        ([UNKNOWN], [], DEAD, "no recovery after the faults: client c0: no read succeeded within 5 s"),
+        ([INVALID], [BROKEN], DEAD, "it is invalid (and 2 more violations)"),
     ],
 )
 def test_a_checker_a_monitor_or_liveness_makes_a_run_invalid(

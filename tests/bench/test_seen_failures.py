@@ -61,7 +61,7 @@ def judge(runs, code, printed):
         proved = {
             each.outcome for each in failed if each.had <= RISKY and (each.outcome == "crash" or "idle" in each.had)
         }
-        excuses = [line for line in printed.splitlines() if "excused: " in line and "To see it: " in line]
+        excuses = [line for line in printed.splitlines() if "ignored: " in line and "To see it: " in line]
         assert all(each.outcome in proved and any(each.outcome in line for line in excuses) for each in failed)
     else:
         assert code in (1, 2)
@@ -227,7 +227,7 @@ def test_beyond_the_tolerance_a_tolerated_fault_excuses_no_crash(family, delay, 
     faults, options = [Fault(family=family, at="200ms", lasts="100ms", delay=delay)], {"flaw": "never-restarts"}
     result = run(STORE, world="simulated", faults=faults, options=options, time="1s", beyond_tolerance=True)
     assert (result.grade == "crashed") == is_tolerated
-    assert any(text.startswith("excused: ") for text in result.record.warnings) != is_tolerated
+    assert any(text.startswith("ignored: ") for text in result.record.warnings) != is_tolerated
 
 
 def test_ctrl_c_in_a_later_checker_leaves_the_verdict_of_an_earlier_one():

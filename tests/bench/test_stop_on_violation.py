@@ -60,7 +60,7 @@ def test_the_run_has_a_name_and_a_command_of_its_own() -> None:
 
 
 def test_a_workload_that_is_only_judged_when_it_is_over_is_refused() -> None:
-    with pytest.raises(UsageError, match="a run cannot stop at a violation that only shows when it is over: echo"):
+    with pytest.raises(UsageError, match="these checkers need the whole history: echo"):
         run(Test(system="ping_pong", workload="ping", seed=1, stop_on_violation=True))
 
 

@@ -97,7 +97,7 @@ def test_a_failure_is_shown_where_nothing_can_be_kept(tmp_path: Path) -> None:
 
 def test_a_run_that_proves_nothing_is_skipped() -> None:
     late = Fault(unit=0, family="kill", at=19 * 10**9, lasts=10**9)
-    with pytest.raises(SkipTest, match="inert: 1 fault was planned, and it had no effect"):
+    with pytest.raises(SkipTest, match="inert: 1 fault was planned, but it had no effect"):
         verify(system="ping_pong", schedule=[late])
     chosen = verify(system="ping_pong", schedule=[late], time=10**9, requests=[Request("ping", input=1, at=0)])
     assert chosen.record.grade == "inert"  # it is there to fail or not
@@ -111,5 +111,5 @@ def test_what_cannot_be_meant_is_said_without_our_code() -> None:
 
 def test_a_run_in_which_no_operation_succeeds_fails() -> None:
     cut = Fault(unit=0, family="crash", at=0, lasts=1)
-    with pytest.raises(AssertionError, match=r"^VACUOUS  none of the \d+ operations was ok"):
+    with pytest.raises(AssertionError, match=r"^INCONCLUSIVE  none of the \d+ operations was ok"):
         verify(system="ping_pong", schedule=[cut], beyond_tolerance=True, operations=5)

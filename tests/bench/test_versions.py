@@ -27,7 +27,7 @@ def test_a_run_that_proves_nothing_is_no_pass() -> None:
     tally = Tally("3.5.1")
     for grade, found_by in (("invalid", ["watch"]), ("valid", []), ("vacuous", []), ("crashed", ["crash"])):
         tally.add(grade, found_by, ["watch"], None)
-    assert str(tally) == "3.5.1: 1 of 2 runs (not counted: 1 vacuous, 1 failed another check (crash))"
+    assert str(tally) == "3.5.1: 1 of 2 runs (not counted: 1 inconclusive, 1 failed another check (crash))"
 
 
 def test_either_program_of_an_upgrade_may_have_a_colon() -> None:

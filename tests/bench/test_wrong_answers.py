@@ -30,7 +30,8 @@ def test_the_goal_passes_over_an_invariant_and_says_so(unseen):
     assert not result.found_by
     assert result.record.event_log == unseen.record.event_log
     assert (
-        "excused: invariant accepted-first broken, which --goal linearizable does not count" in result.record.warnings
+        "ignored: invariant accepted-first broken, which --fail-on linearizable does not count"
+        in result.record.warnings
     )
     assert "--fail-on linearizable" in result.record.command
 

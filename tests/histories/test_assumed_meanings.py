@@ -80,7 +80,7 @@ def test_a_delete_does_not_restore_the_first_value(write: str, first: str, found
 
 def test_a_deleted_key_may_read_as_zero(check: Check) -> None:
     text = in_turn(("put", 5, None), ("delete", None, None), ("get", None, 0))
-    assert "what a deleted key reads as" in check(text, "--initial", "0")[1]
+    assert "the value of a deleted key" in check(text, "--initial", "0")[1]
     assert check(text, "--initial", "0", "--model", "kv")[0] == 1
     assert check(text, "--initial", "0", "--model", "kv:0")[0] == 0
 

@@ -203,7 +203,7 @@ def test_the_time_limit_covers_reading(tmp_path):
     )
     verdict = splitbrain.check(path, budget=splitbrain.Budget(seconds=1e-9))
     assert verdict.grade == "unknown"
-    assert "the time was used up while the file was read" in verdict.reason
+    assert "timed out while reading the file" in verdict.reason
 
 
 def calls_in(text):

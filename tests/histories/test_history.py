@@ -176,7 +176,7 @@ def test_what_is_built_by_hand_is_checked_like_what_is_loaded() -> None:
     refused = replace(written, outcome="fail")
     for nothing in (made(), made([refused])):
         assert check(nothing, register()).validity == "unknown"
-    assert "nothing to judge" in check(made([refused])).reason
+    assert "nothing to check" in check(made([refused])).reason
     wrongs: Any = ([replace(written, input={1})], [replace(written, key=1.5)], ["history.jsonl"])
     for wrong in wrongs:
         with pytest.raises(HistoryError):

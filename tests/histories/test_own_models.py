@@ -170,8 +170,8 @@ def test_a_verdict_without_evidence_names_where_the_search_stopped(engine, monke
 
 def test_a_model_that_allows_every_answer_says_so():
     lenient = Model("mine", {"push"}, 0, lambda size, _: ((ANY, size + 1),))
-    assert "no answer could have been wrong" in splitbrain.check(pushes(True), lenient).reason
-    assert "could have been" not in splitbrain.check(pushes(True), BUFFER).reason
+    assert "no response could have shown a violation" in splitbrain.check(pushes(True), lenient).reason
+    assert "could have shown" not in splitbrain.check(pushes(True), BUFFER).reason
 
 
 @pytest.mark.parametrize("clients", [(0, 1), ("ann", "bob")])

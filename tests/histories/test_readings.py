@@ -36,7 +36,10 @@ def test_the_question_comes_with_commands(tmp_path: Path, capsys: pytest.Capture
 
 def test_readings_that_agree_give_the_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", table(tmp_path, TERM.replace("read,1,5", "read,2,6"))]) == 0
-    assert "note: the file does not say what `term` is; all readings give this verdict" in capsys.readouterr().out
+    assert (
+        "note: the file does not specify what `term` is; every interpretation gives this verdict"
+        in capsys.readouterr().out
+    )
 
 
 def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
@@ -269,7 +272,7 @@ def test_a_rare_word_late_in_a_long_file_is_noticed(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_too_many_readings_are_no_pass(tmp_path: Path) -> None:
     rows = " ".join(f"write,{value},{word}" for value, word in enumerate(("aa", "bb", "cc", "dd", "ee", "ok")))
-    assert "too many readings" in splitbrain.check(table(tmp_path, f"op,value,status {rows}")).reason
+    assert "too many interpretations" in splitbrain.check(table(tmp_path, f"op,value,status {rows}")).reason
 
 
 def test_conditions_and_batches_are_not_judged_as_plain_operations(tmp_path: Path) -> None:

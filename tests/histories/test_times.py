@@ -39,7 +39,7 @@ def test_a_time_that_may_be_either_end(
 ) -> None:
     assert code_of(tmp_path, record) == [0, 1]
     said = capsys.readouterr().out
-    assert "the file does not say which fields hold the times" in said
+    assert "the file does not specify which fields hold the times" in said
     assert f"duration={unit.replace('_', ':')}" in said
     for time in ("call", "return"):
         assert code_of(tmp_path, record, "--fields", f"{time}=ts,duration={unit}") == [0, 1]

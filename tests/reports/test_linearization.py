@@ -31,23 +31,23 @@ def found(history, model):
         (
             "register",
             [WRITE, (1, "write", 2, None, "info", 2, None), (2, "read", None, None, "ok", 3, 4)],
-            {"1": "the answer would be 1, not null", "2": "the answer would be 2, not null"},
+            {"1": "expected 1, got null", "2": "expected 2, got null"},
         ),
         (
             "cas-register",
             [WRITE, (1, "cas", (1, 2), True, "ok", 2, 4), (2, "cas", (1, 3), True, "ok", 3, 5)],
             {
-                "2": "the answer would be false, not true",
-                "1": "the answer fits, but then process 1's cas 1 to 2 has no place",
+                "2": "expected false, got true",
+                "1": "the response fits, but then process 1's cas 1 to 2 cannot be linearized",
             },
         ),
         ("set", [(0, "add", 3, None, "ok", 0, 1), (1, "read", None, (), "ok", 2, 3)], {"{3}": "the answer lacks {3}"}),
         (
             "counter",
             [(0, "inc", None, 7, "ok", 1, 6), (1, "read", None, 1, "ok", 2, 3)],
-            {"0": "the answer would be 1, not 7"},
+            {"0": "expected 1, got 7"},
         ),
-        (TICKETS, [(0, "next", None, 2, "ok", 0, 1)], {"0": "the answer would be 1, not 2"}),
+        (TICKETS, [(0, "next", None, 2, "ok", 0, 1)], {"0": "expected 1, got 2"}),
     ],
 )
 def test_each_possible_state_says_why_it_refuses(model, steps, reasons):

@@ -202,7 +202,7 @@ def test_a_history_from_elsewhere() -> None:
     text = render_check("history.jsonl", history, [judge(history, "stale read", [0, 1, 2])], ("invalid", "stale"))
     assert "history.jsonl" in text
     assert "s1 | s2" in text
-    assert "<title>vacuous" in render_check("h", build([]), [], ("vacuous", "it is empty"))
+    assert "<title>inconclusive" in render_check("h", build([]), [], ("vacuous", "it is empty"))
 
 
 def test_the_servers_of_a_database_are_shown_with_their_roles_and_logs() -> None:

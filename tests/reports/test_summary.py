@@ -42,7 +42,7 @@ def test_only_the_first_pieces_of_evidence_are_spelt_out() -> None:
     verdicts = [judge(history, "stale read", [0, 1, 2])] * 8
     text = [line.text for line in summary(record(), history, verdicts)]
     assert sum(line.startswith("stale read: ") for line in text) == 5
-    assert "  … and evidence for 3 more keys in the report" in text
+    assert "  … and counterexamples for 3 more keys in the report" in text
 
 
 def test_nothing_can_steer_the_terminal() -> None:

@@ -95,15 +95,15 @@ def test_operations_in_words() -> None:
         "compare-and-set of 3 → 4",
         "cas 3 → 4",
     )
-    assert answer(swap) == "done"
+    assert answer(swap) == "ok"
     assert answer(operation("cas", (3, 4), False)) == "found another value"
     assert answer(operation("cas", (3, 4), 5)) == "5"
     assert label(operation("read", None, 4)) == "read → 4"
     assert label(operation("read", None, outcome="info")) == "read"
     assert {answer(operation(f, None)) for f in ("read", "dequeue", "pop")} == {"null"}
-    assert answer(operation("write", 7)) == "done"
-    assert answer(operation("write", 7, outcome="fail")) == "refused"
-    assert answer(operation("write", 7, outcome="info")) == "no answer"
+    assert answer(operation("write", 7)) == "ok"
+    assert answer(operation("write", 7, outcome="fail")) == "failed"
+    assert answer(operation("write", 7, outcome="info")) == "no response"
     assert noun(operation("append", "b c")) == 'append of "b c"'
 
 

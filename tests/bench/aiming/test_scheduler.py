@@ -185,8 +185,8 @@ def test_a_pass_says_what_was_tried(tmp_path):
     for row in workers.rows:
         tally.add(row)
     assert [line.text for line in totals(tally)] == [
-        "etcd: 1 aimed run stopped servers at 6 of 6 crash points; 1 walk changed the majority 14 times; "
-        "1 run had drawn faults"
+        "etcd: 1 crash-point run stopped servers at 6 of 6 crash points; 1 quorum churn run changed the majority 14 times; "
+        "1 run had random faults"
     ]
 
 
@@ -240,7 +240,7 @@ def test_a_pass_says_which_operations_were_interrupted():
     tally.add(replace(without_result(JOB, "valid", ""), sites=sites))
     first, *rows = (line.text.strip() for line in totals(tally, files=True))
     assert "1 of 3 crash points" in first
-    assert rows == ["log: interrupted write; only seen remove", "new: only seen rename to snapshot"]
+    assert rows == ["log: interrupted write; not interrupted remove", "new: not interrupted rename to snapshot"]
 
 
 def test_a_cause_without_a_place_is_not_traced_again(tmp_path):

@@ -198,7 +198,7 @@ def test_a_campaign_keeps_and_names_the_place(tmp_path, monkeypatch, capsys):
     options = ["--world", "simulated", "-o", "flaw=removes-log-first", "--clients", "2", "--keys", "2"]
     assert command(["campaign", STORE, *options, "--seeds", "1", "--no-shrink", "--name", "night"]) == 1
     printed = capsys.readouterr().out
-    assert "place: n1 was killed after it removed `log`" in printed
+    assert "location: n1 was killed after it removed `log`" in printed
     assert "log: interrupted create" in printed
     assert "<dd>n1 was killed after it removed <code>log</code>" in Path("runs/night/index.html").read_text()
     (kept,) = Path("runs/night").glob("*/plan.json")
@@ -214,7 +214,7 @@ def enlarged(test):
 def test_a_server_that_takes_no_large_values_gets_small_ones():
     row = carry_out(enlarged(store("none", time="2s")))
     assert (row.grade, row.sites.avoided) == ("valid", ("large values",))
-    assert re.match("excused: before any fault, .*JSONDecodeError.* values=large", row.run_warnings[0])
+    assert re.match("ignored: before any fault, .*JSONDecodeError.* values=large", row.run_warnings[0])
     table = SiteTable(runs=2)
     table.add(row.sites)
     test = store("none")

@@ -64,7 +64,9 @@ def test_a_stall_in_the_window_shows_the_race_and_names_its_line(store):
 def test_a_search_finds_the_race_and_names_its_window(store):
     """A stall with the lock held shows the race too: the threads that wait for the lock then take it in the window."""
     printed = module("splitbrain", "run", STORE, "--until-failure", "--seed=1", "--seeds=12", "-j1", "--no-shrink")
-    assert re.search(r"a thread of n1 stood for \d+ ms in `swap` \(store.c:1[67]\), .*; meanwhile .*`swap`", printed)
+    assert re.search(
+        r"a thread of n1 was suspended for \d+ ms in `swap` \(store.c:1[67]\), .*; meanwhile .*`swap`", printed
+    )
     assert "This replays it exactly" in printed
     assert "stall: in " in Path("runs/sites.json").read_text()
 
@@ -74,7 +76,9 @@ def test_a_search_finds_the_race_and_names_its_window(store):
 def test_a_crash_names_its_stall_and_shrinks_to_a_test_with_that_one(store):
     result = run(STORE, "kept", faults="stall", options={"code": "crashing"}, seed=1)
     assert result.grade == "crashed"
-    assert any(each.startswith("a stall was under way when n1 crashed") for each in result.record.warnings)
+    assert any(
+        each.startswith("n1 crashed during or just after a thread suspension") for each in result.record.warnings
+    )
     module("splitbrain", "shrink", "kept", "--emit-test", "test_race.py")
     text = Path("test_race.py").read_text()
     assert text.count('family="stall"') == 1
@@ -93,7 +97,7 @@ def test_a_race_that_needs_two_standing_threads_gets_both_places(store):
     told = []
     blame_stalls(investigating(test), told.append)
     assert {*told[-1].plan.blamed} == needed
-    assert told[-1].record.place.count("a thread of n1 stood") == 2
+    assert told[-1].record.place.count("a thread of n1 was suspended") == 2
 
 
 @pytest.mark.slow

@@ -88,4 +88,4 @@ def test_a_size_that_the_system_does_not_take_is_given_up(flaw, name, size):
     test = walk(flaw, WHOLE, WHOLE, WHOLE, **{name: size})
     row = carry_out(Job(test=test, blames=True, effort=Effort("walk", ((name, size),))))
     assert (row.grade, row.effort.sizes, row.sites.avoided) == ("valid", (), (name,))
-    assert row.run_warnings[0].startswith("excused: ")
+    assert row.run_warnings[0].startswith("ignored: ")

@@ -90,7 +90,7 @@ def test_a_campaign_goes_on_where_it_ended(capsys: pytest.CaptureFixture[str]) -
     assert campaign("ping_pong", "--seeds", 5, "--resume") == 0
     assert sorted(str(row["number"]) for row in rows("ping_pong")) == ["0", "1", "2", "3", "4"]
     assert path.read_text().startswith(whole[0])
-    assert "5 tests, 1 of them done" in capsys.readouterr().err
+    assert "5 runs, 1 already done" in capsys.readouterr().err
 
 
 @pytest.mark.slow
@@ -121,7 +121,7 @@ def test_a_campaign_of_a_given_length_goes_on_with_new_seeds() -> None:
 def test_equal_tests_are_one(capsys: pytest.CaptureFixture[str]) -> None:
     assert campaign("ping_pong", "ping_pong", "--seeds", 1) == 0
     assert len(rows("ping_pong")) == 1
-    assert "campaign ping_pong: 1 test, one at a time" in capsys.readouterr().err
+    assert "campaign ping_pong: 1 run, one at a time" in capsys.readouterr().err
 
 
 @pytest.mark.slow

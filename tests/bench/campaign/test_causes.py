@@ -126,7 +126,7 @@ def test_a_cause_has_the_rate_of_its_tests_and_real_time_is_not_shrunk(tmp_path:
     tally.add(without_result(plan.job(2), "valid", ""))
     (cause,) = overview(tmp_path, plan, triage_of(night), "", "", lambda _: "").groups
     assert (cause.failures, cause.runs) == (2, 2)
-    assert dict(cause.details)["Example"] == "Not shrunk, because a run in real time cannot be repeated exactly"
+    assert dict(cause.details)["Example"] == "Not shrunk, because a real-time run is not deterministic"
     assert dict(cause.details)["Faults in all its runs"] == "pause"
     assert Keeping(tmp_path, plan, tally, 3, 60, 1).missing() == ([], [])
 

@@ -108,4 +108,4 @@ def test_a_file_that_is_gone_is_passed_over(tmp_path: Path) -> None:
 
 def test_servers_in_other_processes_are_refused(capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(["run", "raft", "--world", "local", "--coverage"]) == 254
-    assert "--coverage is for Python systems in the simulated world" in capsys.readouterr().err
+    assert "--coverage needs a Python system in simulated mode" in capsys.readouterr().err

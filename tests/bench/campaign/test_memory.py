@@ -271,7 +271,7 @@ def test_a_running_cluster_gets_only_the_tests_of_todays_plan(night: Nights) -> 
 
 def test_an_interrupted_or_killed_campaign_forgets_nothing(night: Nights) -> None:
     assert night(lambda test: "x.^"[min(2, test.seed)], 4, "raft --markdown n.md") == NEW
-    assert Path("n.md").read_text().startswith("## n: 1 new cause; interrupted after 2 of 4 tests\n")
+    assert Path("n.md").read_text().startswith("## n: 1 new failure group; interrupted after 2 of 4 runs\n")
     Path("runs/n/causes.json").unlink()
     assert night("^", 5) == OPEN
     assert night(lambda test: "." if test.seed == 0 else "^", 5, "raft --seed 4 --resume") == OPEN
@@ -283,11 +283,11 @@ def test_damaged_files_do_not_stop_the_next_campaign(night: Nights) -> None:
     night(only(0), 1)
     Path("runs/n/causes.json").write_text("{")
     assert night(only(0), 1) == STILL
-    assert "counted again" in night.printed.err
+    assert "rebuilding it" in night.printed.err
     Path("runs/n-2/causes.json").unlink()
     Path("runs/n-2/results.jsonl").write_text("nonsense\n")
     assert night(only(0), 1) == STILL
-    assert "the causes of the campaign n-2 are not remembered" in night.printed.err
+    assert "cannot load the failure groups of campaign n-2" in night.printed.err
     Path("runs/n-3/causes.json").write_text('{"format": 2}')
     assert main.run(["campaign", "raft", "--name", "n"]) == 254
 

@@ -55,20 +55,20 @@ def test_six_nights(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
         assert int(suite.get("failures")) == code
         return code, headline
 
-    assert night(RARE, 0, 30) == (1, "1 new cause")
+    assert night(RARE, 0, 30) == (1, "1 new failure group")
     rows = list(read_rows(Path("runs/n")))
     passing, (name,) = next(row.seed for row in rows if row.passed), {row.name for row in rows if not row.passed}
-    assert night(RARE, passing, 1) == (1, "1 cause still there")
+    assert night(RARE, passing, 1) == (1, "1 failure group still there")
 
     # A change that fixes nothing, and with which the example and the test happen to pass.
     (example,) = (row for row in read_repeats(Path("runs/n-2")) if row.repeats == "example")
     draws = next(each for each in range(2, 50) if _passes(each, example.seed))
-    assert night(RARE, example.seed, 1, draws) == (1, "1 cause still there")
+    assert night(RARE, example.seed, 1, draws) == (1, "1 failure group still there")
     assert [row.passed for row in read_repeats(Path("runs/n-3")) if row.repeats == "example"] == [True]
 
-    assert night("None", 100, 30) == (0, "1 cause gone")
-    assert night(SECOND, 200, 2) == (1, "1 new cause")
-    assert night(SECOND, 300, 2, known=("store: quota",)) == (0, "1 known cause")
+    assert night("None", 100, 30) == (0, "1 failure group resolved")
+    assert night(SECOND, 200, 2) == (1, "1 new failure group")
+    assert night(SECOND, 300, 2, known=("store: quota",)) == (0, "1 known failure group")
 
     (history,) = RunIndex(Path("runs")).listing("", "")["histories"]
     second, first = history.groups

@@ -33,8 +33,8 @@ def jobs(system: str, seeds: int, operations: int = 100) -> list[Job]:
     ("system", "limits", "grade", "sentence"),
     [
         ("ends", Limits(), "died", "the process ended with code 7: panic: out of ideas"),
-        ("eats", Limits(bytes=500 * 1024**2), "out of memory", "the test took more than 500 MiB of memory"),
-        ("hangs", Limits(seconds=3), "timed out", "the test had not ended after 3 s"),
+        ("eats", Limits(bytes=500 * 1024**2), "out of memory", "the run used more than 500 MiB of memory"),
+        ("hangs", Limits(seconds=3), "timed out", "the run did not finish within 3 s"),
     ],
 )
 @pytest.mark.slow
@@ -74,7 +74,9 @@ def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pyte
             pool.begin(job)
         pool.interrupt()
         work_off((), pool, rows.append, lambda: True)
-    assert [(row.grade, row.sentence) for row in rows] == [("interrupted", "it had hardly begun")] * 2
+    assert [(row.grade, row.sentence) for row in rows] == [
+        ("interrupted", "the run was interrupted during startup")
+    ] * 2
 
 
 def test_tests_in_real_time_run_alone() -> None:
@@ -123,4 +125,4 @@ def test_a_failure_stays_if_its_worker_dies_while_it_explains(monkeypatch, tmp_p
     with Pool(1, early=early.append) as pool:
         work_off([job], pool, rows.append, lambda: True)
     assert [row.grade for row in (early[0], *rows)] == ["invalid"] * 2
-    assert "the verdict holds, but the process ended with code 7" in rows[0].warnings[0]
+    assert "the verdict stands, but the process ended with code 7" in rows[0].warnings[0]

@@ -36,4 +36,4 @@ def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
     assert {row[3]: row[4] for row in rows} == dict.fromkeys([*named, "-"], "2") | {"bug reads-locally": "-"}
     assert "mvcc with isolation=snapshot: 2 valid" in [line.text for line in digest(triage)]
     assert all(name in junit("night", triage) for name in named)
-    assert overview(tmp_path, plan, triage, "", "", lambda _: "").title == "1 new cause"
+    assert overview(tmp_path, plan, triage, "", "", lambda _: "").title == "1 new failure group"

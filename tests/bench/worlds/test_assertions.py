@@ -188,7 +188,7 @@ def test_a_run_can_stop_at_the_assertion() -> None:
 def test_a_series_and_a_campaign_list_the_shares_and_the_cause(capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--faults=kill", "--time=2s", "--clients=1", "--rate=20"]
     command(["run", "journals:correct", "--seed=1", "--seeds=2", *options])
-    listed = capsys.readouterr().out.partition("Assertions of correct: no run met 2 of these 5")[2]
+    listed = capsys.readouterr().out.partition("Assertions in correct: no run met 2 of these 5")[2]
     assert [" ".join(line.split()).partition(" (/")[0] for line in listed.splitlines()[1:4]] == [
         "never met sometimes a journal is huge",
         "never met reachable a register is emptied",

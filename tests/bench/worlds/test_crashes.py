@@ -62,6 +62,6 @@ def test_where_a_fault_excuses_it_that_is_a_note_and_it_is_started_again(
     result = ran(tmp_path)
     assert result.record.grade == "valid", result.record.sentence
     (crash,) = result.record.crashes
-    assert any(warning.startswith("excused: after files.full, ") for warning in result.record.warnings)
+    assert any(warning.startswith("ignored: after files.full, ") for warning in result.record.warnings)
     assert crash.excuse == "files.full"
     assert sum(each.outcome == "ok" for each in result.history) > 20, "it answers again before all is healed"

@@ -46,5 +46,5 @@ def test_a_stored_run_is_judged_by_its_declared_level_and_a_file_strictly(tmp_pa
     (history,) = tmp_path.glob("default/*/history.jsonl")
     assert check(history.parent).validity == "valid"
     (history.parent / "results.json").unlink()
-    assert check(history.parent).reason == "no recorded answer is wrong, but the run has stored no results"
+    assert check(history.parent).reason == "no violation in the recorded history, but the run saved no results"
     assert check(history.rename(tmp_path / "alone.jsonl")).reason.endswith("serializable is violated (write skew)")

@@ -17,13 +17,13 @@ def away(server: str) -> list[Fault]:
 def test_one_client_of_a_remaining_server_is_enough(name: str, server: str) -> None:
     record = run(f"echo_services:{name}", seed=1, schedule=away(server), operations=10).record
     assert record.grade == "valid", record.sentence
-    assert record.liveness.sentence.endswith(f"and one without {server}")
+    assert record.liveness.sentence.endswith(f"also stayed available without {server}")
 
 
 def test_a_service_that_needs_the_server_that_is_away_fails() -> None:
     result = run("echo_services:needs_first", seed=1, schedule=away("s1"), operations=10)
     assert result.found_by == ("liveness",)
-    assert result.record.liveness.sentence == "no ping of any client was ok within 30 s, while s1 was away"
+    assert result.record.liveness.sentence == "no ping from any client succeeded within 30 s, while s1 was unavailable"
 
 
 def test_an_absence_is_not_judged_if_it_leaves_no_client_a_server() -> None:

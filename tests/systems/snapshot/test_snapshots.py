@@ -82,10 +82,10 @@ def test_the_checker_counts_tokens_and_messages() -> None:
     two: Value = ("s2", 7, (("s1", 0),), (("s1", 0),), (("s1", (3,)),))
     assert mistake(picture((one, two))) == ("", "")
     lost: Value = ("s2", 7, (("s1", 0),), (("s1", 1),), (("s1", ()),))
-    assert mistake(picture((one, lost))) == ("tokens lost", "has 17 tokens, and there are 20")
+    assert mistake(picture((one, lost))) == ("tokens lost", "has 17 tokens, expected 20")
     from_nowhere: Value = ("s2", 7, (("s1", 0),), (("s1", 1),), (("s1", (3,)),))
     anomaly, sentence = mistake(picture((one, from_nowhere)))
     assert anomaly == "message never sent"
-    assert "has 2 messages from s1 to s2 received or on their way, and 1 sent" in sentence
+    assert "has 2 messages from s1 to s2 received or in flight, but 1 sent" in sentence
     history = build([(0, "snapshot", None, (one, lost), "ok", 0, 1)])
     assert ConsistentCut().check(history, Budget()).validity is Validity.INVALID

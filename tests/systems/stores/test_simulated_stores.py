@@ -60,7 +60,7 @@ def test_a_client_that_could_not_see_a_lost_write_fails_the_warm_up(run_store: R
 
 @pytest.mark.parametrize("wrong", [{"value": "{value}"}, {"value": re.compile(r"\w+$"), "missing": ()}])
 def test_text_that_is_mistaken_for_a_value_is_no_violation(run_store: Run, wrong: dict[str, Any]) -> None:
-    with pytest.raises(UsageError, match="was taken for"):
+    with pytest.raises(UsageError, match="was parsed as"):
         run_store(replace(CLIENT, **wrong))
 
 
