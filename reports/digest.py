@@ -5,7 +5,7 @@ from typing import Final
 
 from .crash_text import with_fatal_line
 from .names import anomaly_name, verdict_label
-from .record import COMMAND_LABELS, RunRecord
+from .record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, RunRecord
 from .story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
 from .trace.schema import CONTEXT, ESSENTIAL
@@ -46,6 +46,20 @@ def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
     return Line(f"{verdict_label(record.grade)}  {reason}", TONES[record.grade], verdict=True)
 
 
+def pass_lines(record: RunRecord) -> list[Line]:
+    """The verdict of a valid run, with what the run has tested on a line of its own."""
+    verdict, _, tested = headline(record).text.partition("; ")
+    first = Line(verdict, "good", verdict=True)
+    return [first, Line(f"  {tested}")] if tested else [first]
+
+
+def key_change(original: Violation | None, shrunk: Violation) -> str:
+    """A remark if the shrunk run fails on a different key than the run whose verdict was already printed."""
+    if original is None or None in (original.key, shrunk.key) or original.key == shrunk.key:
+        return ""
+    return f" (now on key {shrunk.key}, originally {original.key})"
+
+
 def subject(record: RunRecord) -> str:
     """The system, the planted bug and the seed of a run."""
     facts = dict(record.facts)
@@ -61,7 +75,8 @@ def again_lines(record: RunRecord, original: RunRecord | None = None) -> list[Li
     if not record.command:
         return []
     if record.grade == "valid":
-        return [Line(f"{COMMAND_LABELS.get(record.again, 'Run again')}: {record.command}", "command")]
+        label = "Reproduce" if record.again in (EXACT_REPLAY, SAME_SEED) else "Run again"
+        return [Line(f"{label}: {record.command}", "command")]
     before = [] if original is None else [Line(f"Original: {original.command}", "command")]
     if record.again in COMMAND_LABELS:
         return [Line(f"{record.command_label}: {record.command}", "command"), *before]

@@ -20,7 +20,7 @@ Doubt = Literal["risky-move", "control-pending", "partial-workload", "overloaded
 EXACT_REPLAY = "replays it exactly"
 SAME_SEED = "runs it again with the same seed"
 NO_PROMISE = "runs the same test again"
-COMMAND_LABELS = {EXACT_REPLAY: "Reproduce", SAME_SEED: "Reproduce", NO_PROMISE: "Run again"}
+COMMAND_LABELS = {EXACT_REPLAY: "Reproduce", SAME_SEED: "Run again", NO_PROMISE: "Run again"}
 """The values of `RunRecord.again` that need no caveat, with their labels. Runs store them, so do not reword them."""
 
 

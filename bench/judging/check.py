@@ -11,6 +11,7 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.argument_errors import as_history, mistaken
 from splitbrain.histories.history import History
 from splitbrain.reports.clients import names_in_file, renamed
+from splitbrain.reports.names import verdict_name
 from splitbrain.support.units import Duration
 
 from .checker_choice import level_named, model_named
@@ -87,7 +88,8 @@ def _verdict(checked: CheckResult) -> Verdict:
         reason = f"there was nothing to check: {reason}"
     if checked.alternatives:
         reason += "".join(
-            f"\n  {each.label} → {each.grade}: {each.advice or each.options}" for each in checked.alternatives
+            f"\n  {each.label} → {verdict_name(each.grade)}: {each.advice or each.options}"
+            for each in checked.alternatives
         )
     verdicts = sorted(checked.verdicts, key=lambda verdict: _WORST.index(verdict.validity))
     first = verdicts[0]

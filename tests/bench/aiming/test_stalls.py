@@ -67,7 +67,7 @@ def test_a_search_finds_the_race_and_names_its_window(store):
     assert re.search(
         r"a thread of n1 was suspended for \d+ ms in `swap` \(store.c:1[67]\), .*; meanwhile .*`swap`", printed
     )
-    assert "This replays it exactly" in printed
+    assert "\nReproduce" in printed
     assert "stall: in " in Path("runs/sites.json").read_text()
 
 

@@ -174,7 +174,7 @@ def test_a_run_is_equal_for_another_caller(tmp_path: Path) -> None:
 def test_a_replay_that_differs_says_where_and_why_and_promises_nothing(tmp_path: Path) -> None:
     outside = script(tmp_path / "outside", "before")
     script(tmp_path / "node.py", ECHO % str(outside))
-    assert "This replays it exactly" in run_node(f"{shlex.quote(sys.executable)} node.py", cwd=tmp_path)
+    assert "\nReproduce:" in run_node(f"{shlex.quote(sys.executable)} node.py", cwd=tmp_path)
     recorded = str((tmp_path / "runs/latest").resolve())
     outside.write_text("after!")
     replayed = splitbrain("replay", recorded, cwd=tmp_path)
