@@ -55,6 +55,7 @@ nav:
       - reference/external-traces.md
   - Explanation:
       - explanation/concepts.md
+      - explanation/search.md
       - explanation/coming-from.md
       - explanation/measured.md
       - explanation/findings.md

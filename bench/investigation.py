@@ -21,6 +21,7 @@ from splitbrain.reports.origin import Origin
 from .allowance import Allowance
 from .definition.test import Test, run_id
 from .directories.names import OTHERS
+from .driving.strategy import strategy_of
 from .run import KEEPS_FAILURE, Progress, Recording, RunResult, run, store
 from .second_failures import may_lack_requests, with_workload_doubt
 
@@ -168,10 +169,10 @@ class Investigation:
 
 def expected_cost(test: Test, measured: RunResult) -> float:
     """The CPU seconds of a test that was cut from the `measured` run."""
-    if test.plan and test.plan.walk:
-        share = len(test.plan.walk) / max(1, len(measured.plan.walk))
-    elif test.plan and test.plan.aim:
-        share = test.plan.aim.most / max(1, sum(each.place is not None for each in measured.record.effects))
+    plan = test.plan
+    length = None if plan is None else strategy_of(plan).relative_length(plan, measured.plan, measured.record.effects)
+    if length is not None:
+        share = length
     elif test.requests:
         of_requests = len(test.requests) / max(1, len(measured.test.requests or measured.history))
         of_time = test.time / max(

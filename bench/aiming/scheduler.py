@@ -1,9 +1,4 @@
-"""Shares the work of a search among the kinds of runs. A search asks for the `next_test`, and lets it `learn`.
-
-    aimed    stops servers at the rare steps of their files     aims.py
-    drawn    has the faults that its seed draws                 nemesis/planner.py
-    walk     changes the majority in the middle of a protocol   walks.py
-    stall    lets single threads stand, to find races           stalls.py
+"""Shares the work of a search among its strategies. A search asks for the `next_test`, and lets it `learn`.
 
 The next run is of the kind that is furthest behind its share. Work is counted and not timed, and each run learns from
 a fixed number of the runs before it. So a search repeats on any machine, and with any number of workers.
@@ -12,53 +7,27 @@ Runs with certain fixed numbers are independent: they have random faults whateve
 start them ahead of their turn, which changes the order of the runs but not their plans.
 """
 
-from collections import Counter
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
 
 from msgspec.structs import replace
 
 from splitbrain.nemesis.aiming import tuning
-from splitbrain.nemesis.family import KILLS
 from splitbrain.reports.effort import Effort, RunKind
 from splitbrain.reports.sites import RunSites
-from splitbrain.support.units import SECOND
 
 from ..definition.test import Test
-from ..run import RunResult
+from ..driving.strategy import STRATEGIES
 from . import sizes
-from .aims import aimed, first_aim, is_traced
+from .aims import is_traced
+from .ledger import Ledger
+from .search_strategy import SearchState, Turn, search_strategy
 from .site_table import SiteTable
-from .stalls import can_stall, stalling, with_riding_stalls
-from .walks import can_walk, is_store, walking
-
-
-@dataclass(frozen=True)
-class Turn:
-    """A run that is to be made. Failures with the `unplaced` keys are not blamed, because an earlier one was."""
-
-    test: Test
-    effort: Effort
-    unplaced: tuple[str, ...] = ()
+from .walks import is_store
 
 
 def kinds_of(test: Test) -> tuple[RunKind, ...]:
     """The kinds of runs that apply to a test, in the order in which a search begins with them."""
-    applies: dict[RunKind, bool] = {
-        "aimed": first_aim(test) is not None,
-        "drawn": True,
-        "walk": can_walk(test),
-        "stall": can_stall(test),
-    }
-    return tuple(kind for kind in applies if applies[kind])
-
-
-def work_of(result: RunResult) -> int:
-    """The cost of a run, counted in operations."""
-    record, servers = result.record, result.test.servers
-    starts = servers + sum(len(each.targets) for each in record.effects if each.family in KILLS)
-    server_seconds = servers * (record.ended_at - record.started_at) // SECOND
-    return len(result.history) + tuning.WORK_OF_START * starts + tuning.WORK_OF_SECOND * server_seconds
+    return tuple(kind for kind in STRATEGIES if search_strategy(kind).applies(test))
 
 
 class Scheduler:
@@ -68,9 +37,9 @@ class Scheduler:
     """
 
     def __init__(self, test: Test, kinds: Sequence[RunKind], table: SiteTable, fixed: Collection[str] = ()) -> None:
-        self._table, self._first_aim = table, first_aim(test)
+        self._table = table
         self._fixed = {*fixed, *sizes.given(test)}
-        self._ledger = _Ledger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
+        self._ledger = Ledger(kinds, table.tried, table.take_stall_points(), is_application=not is_store(test))
         self._has_independent_runs = "drawn" in kinds
         self._is_traced = is_traced(test)
         self._kinds: list[RunKind] = []
@@ -93,18 +62,10 @@ class Scheduler:
         if self._is_independent(number):
             return Turn(test, Effort("drawn"))
         kind = self._kind_of(number)
-        earlier = len(self._runs[kind]) - 1
         if kind == "aimed":
-            assert self._first_aim is not None
             self._add_to_table(self._teachers())
-            return Turn(aimed(test, self._first_aim, self._table), Effort(kind), tuple(sorted(self._table.unplaced)))
-        choose = sizes.of_walk if kind == "walk" else sizes.of_drawn_run
-        chosen = choose(test, earlier, self._fixed | self._ledger.avoided)
-        test, effort = replace(test, **chosen), Effort(kind, tuple(chosen.items()))
-        if kind != "walk":
-            return Turn(self._with_stalls(test, kind, earlier), effort, tuple(sorted(self._ledger.stalls.unplaced)))
-        scenes = min(tuning.MOST_SCENES, tuning.FIRST_SCENES * (earlier + 1))
-        return Turn(walking(test, scenes), effort, tuple(sorted(self._ledger.failures_of_walks)))
+        state = SearchState(len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table)
+        return search_strategy(kind).next_turn(test, state)
 
     def learn(self, number: int, work: int, sites: RunSites) -> None:
         """A run has ended, now or in an earlier sitting of its campaign."""
@@ -121,17 +82,6 @@ class Scheduler:
         self._table.tried.update(stalls.tried)
         self._table.failing.update(stalls.failing)
         return self._table
-
-    def _with_stalls(self, test: Test, kind: RunKind, earlier: int) -> Test:
-        """Half the runs with stalls have many kills. Stalls ride along in some drawn runs, once threads have stood."""
-        ledger = self._ledger
-        if kind == "stall":
-            return stalling(
-                test, ledger.stalls, ends_with_kills=ledger.has_sites and earlier % tuning.WITHOUT_KILLS > 0
-            )
-        may_ride = ledger.stalls.runs and "stall" not in ledger.avoided and earlier >= tuning.PLAIN_RUNS
-        is_named = "stall" in self._runs and "stall" in test.faults
-        return with_riding_stalls(test) if is_named or (may_ride and earlier % 2 == 0) else test
 
     def _kind_of(self, number: int) -> RunKind:
         """A resumed campaign decides the kinds of its earlier runs again, and comes to the same ones."""
@@ -170,72 +120,6 @@ class Scheduler:
 
     def _outcome(self, number: int) -> tuple[int, RunSites]:
         return self._ended.get(number, (0, RunSites()))
-
-
-class _Ledger:
-    """The work that each kind has had. A run that promises little counts as several."""
-
-    def __init__(
-        self, kinds: Sequence[RunKind], tried: Collection[str], stalls: SiteTable, *, is_application: bool
-    ) -> None:
-        self.stalls = stalls
-        self.runs: Counter[RunKind] = Counter()
-        self.avoided: set[str] = set()
-        """The kinds and the sizes that do not suit the system."""
-        self.failures_of_walks: set[str] = set()
-        self._kinds, self._tried = kinds, {*tried}
-        self._weight_of_aimed = tuning.AIMED_IN_APPLICATIONS if is_application else 1
-        self._work: Counter[RunKind] = Counter()
-        self._last_work: dict[RunKind, int] = {}
-        self.has_sites = self._is_exhausted = False
-
-    def add(self, kind: RunKind, work: int, sites: RunSites) -> None:
-        work = work or self._expected(kind)
-        self.runs[kind] += 1
-        self.avoided.update(sites.avoided)
-        self._last_work[kind] = work
-        self.has_sites |= sites.has_sites
-        if kind == "aimed":
-            self._is_exhausted = self._has_run_out(sites)
-        self._work[kind] += work * (tuning.WITHOUT_NEW_SITES if kind == "aimed" and self._is_exhausted else 1)
-        self._tried.update(sites.tried)
-        self.add_stalls(sites)
-        if kind == "walk" and sites.unplaced:
-            self.failures_of_walks.add(sites.unplaced)
-        if self.runs["aimed"] and not self.has_sites and self.runs.total() >= tuning.WITHOUT_SITES:
-            self.avoided.add("aimed")
-
-    def add_stalls(self, sites: RunSites) -> None:
-        if sites.stalled:
-            self.stalls.add(sites)
-
-    def least_served(self, begun: dict[RunKind, int]) -> RunKind:
-        """The kind that is furthest behind its share, if the runs that have begun cost as much as those before them."""
-
-        def work(kind: RunKind) -> float:
-            so_far = self._work[kind] + (begun[kind] - self.runs[kind]) * self._expected(kind)
-            weight = self._weight_of_aimed if kind in ("aimed", "stall") else 1
-            head_start = (weight - 1) * self._expected("drawn")  # so that a rare kind does not come first
-            return head_start + weight * so_far / tuning.SHARES[kind]
-
-        kinds: list[RunKind] = [kind for kind in self._kinds if kind not in self.avoided]
-        takes_turns = (
-            kinds[:2] == ["aimed", "drawn"]
-            and "walk" not in kinds
-            and self._weight_of_aimed == 1
-            and not self._is_exhausted
-        )
-        if takes_turns and begun["aimed"] <= begun["drawn"]:  # Tiny drawn runs would use up the user's --seeds.
-            return "aimed"
-        return min(kinds, key=work) if kinds else "drawn"
-
-    def _has_run_out(self, sites: RunSites) -> bool:
-        """Whether an aimed run leaves little to try. The first run lacks some moves, and a site may be out of reach."""
-        is_early = self.runs["aimed"] <= (tuning.FOR_UNTRIED_SITES if sites.untried else 1)
-        return not is_early and len({*sites.tried} - self._tried) < (1 if sites.untried else tuning.FEW)
-
-    def _expected(self, kind: RunKind) -> int:
-        return self._last_work.get(kind) or max(self._last_work.values(), default=1)
 
 
 def _known_to(number: int) -> int:

@@ -19,10 +19,9 @@ from ..definition.test import Test, run_id
 from ..directories.directory import place
 from ..investigation import Investigation, NotSaved
 from ..run import RunResult, store
-from ..shrinking.scenes import scenes_played
+from .ledger import work_of
 from .risks import Run
 from .run_sites import sites_of
-from .scheduler import work_of
 
 PROOFS: Final = "excused"
 """The folder in `runs/` for the runs that prove an excuse, or show a failure that is in doubt."""
@@ -84,7 +83,7 @@ class SearchRun(ABC):
     def _counted(self, first: RunResult) -> RunResult:
         """The search learns from the first run, whichever repeat becomes the result."""
         self.sites = replace(sites_of(first) or RunSites(), avoided=self.sites.avoided)
-        self.effort = replace(self.effort, work=work_of(first), scenes=scenes_played(first) if first.plan.walk else 0)
+        self.effort = replace(self.effort, work=work_of(first))
         return first
 
     @contextmanager

@@ -21,6 +21,7 @@ from splitbrain.reports.words import clipped
 from ..definition.test import Test
 from ..driving.replay_command import command
 from ..run import RunResult
+from ..shrinking.scenes import scenes_played
 from .search_run import QUOTED, SearchRun
 from .sizes import with_usual
 from .walk_blame import blame_scenes
@@ -59,6 +60,10 @@ class WalkRun(SearchRun):
         if failure.key not in unplaced:
             with self._blaming():
                 blame_scenes(self._investigation, lambda shorter: self._hold(shorter, *self._advice(shorter)))
+
+    def _counted(self, first: RunResult) -> RunResult:
+        self.effort = replace(self.effort, scenes=scenes_played(first) if first.plan.walk else 0)
+        return super()._counted(first)
 
     def _proof_of_limit(self, test: Test) -> RunResult | None:
         """A run without faults that fails as the walk did, if one with the usual sizes passes."""

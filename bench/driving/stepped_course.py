@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from itertools import count
 from typing import Any, Final
 
-from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.support.units import SECOND
 
 from ..definition.generators import DONE, Context, Generator, Step, Update
@@ -62,6 +62,12 @@ class SteppedCourse(ABC):
 
     def deadline(self, now: int) -> int:
         return now if self._until is None else now + self._patience
+
+    @abstractmethod
+    def began(self, unit: Unit, now: int) -> bool: ...
+
+    @abstractmethod
+    def ended(self, unit: int, now: int) -> None: ...
 
     def failed_over(self, unit: int, now: int) -> None:  # noqa: B027
         """Only outages are told of this."""

@@ -20,11 +20,12 @@ from splitbrain.reports.words import counted, printable
 from splitbrain.systems.system import System
 
 from ..aftermath import Aftermath
-from ..aiming.aimed_run import AimedRun
+from ..aiming.search_strategy import search_strategy
 from ..allowance import Allowance
 from ..definition.test import Arguments, Test
 from ..directories.directory import REPORT, place
 from ..driving.replay_command import replay_command
+from ..driving.strategy import strategy_name
 from ..investigation import Investigation, NotSaved
 from ..present_date import with_date_fallback
 from ..run import Recording, RunResult, run, store
@@ -135,11 +136,12 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
 
 def _run_variant(test: Test) -> RunResult:
     """An aimed test may have risky moves, which must be weighed."""
-    if test.plan is None or test.plan.aim is None:
+    strategy = search_strategy(strategy_name(test.plan))
+    if not strategy.has_risky_moves or strategy.search_run is None:
         return run(test)
     known: list[RunResult] = []
     with Aftermath("its repeat", lambda: known and known[-1].found_by) as aftermath:
-        AimedRun(run, Investigation(), known.append).judge(test)
+        strategy.search_run(run, Investigation(), known.append).judge(test)
     return replace(known[-1], interrupted=known[-1].interrupted or aftermath.interrupted)
 
 

@@ -16,21 +16,17 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import asdict, replace
 
 from splitbrain.errors import SplitbrainError
-from splitbrain.nemesis.aiming.tuning import MOST_SCENES
 
-from ...aiming.aims import aimed, first_aim
-from ...aiming.scheduler import kinds_of
-from ...aiming.site_table import SiteTable
-from ...aiming.stalls import stalling, with_riding_stalls
-from ...aiming.walks import walking
+from ...aiming.search_strategy import search_strategy
 from ...definition.test import Test
 from ...driving.preparation import plan_of
+from ...driving.strategy import strategy_name
 from ..counting.causes import Cause, causes_of
 from ..running.job import Job
 from ..running.row import Repeat, Repeated, Row
 from .night import Night
 from .passes import is_gone
-from .watch import Watch, aim_of
+from .watch import Watch
 
 FIRST_SEED: Final = 1_000_000
 """The other seeds begin here, far from those of the tests."""
@@ -144,15 +140,9 @@ def _other_seeds(watch: Watch) -> Iterator[_Wanted]:
 def _anew(test: Test, seed: int, example: Mapping[str, Any]) -> Test:
     """A test of today's plan in place of an example. It aims at all sites, because the example's may have moved."""
     test = replace(test, seed=seed)
-    if example.get("plan", {}).get("walk") and "walk" in kinds_of(test):
-        return walking(test, MOST_SCENES)
-    if (stalls := example.get("plan", {}).get("stalls")) and "stall" in kinds_of(test):
-        if example["plan"]["faults"]:
-            return with_riding_stalls(test)
-        ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")
-        return stalling(test, SiteTable(), ends_with_kills=ends_with_kills)
-    aim = first_aim(test) if aim_of(example) else None
-    return test if aim is None else aimed(test, aim, SiteTable(runs=1))
+    stored_plan = example.get("plan", {})
+    strategy = search_strategy(strategy_name(stored_plan))
+    return strategy.renewed(test, stored_plan) if strategy.applies(test) else test
 
 
 def _measurement(night: Night, cause: Cause) -> Iterator[_Wanted]:

@@ -21,16 +21,15 @@ from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
 
 from ...aftermath import Aftermath
-from ...aiming.aimed_run import AimedRun
+from ...aiming.ledger import work_of
 from ...aiming.run_sites import sites_of
-from ...aiming.scheduler import work_of
 from ...aiming.search_run import SearchRun
-from ...aiming.stall_run import StallRun
-from ...aiming.walk_run import WalkRun
+from ...aiming.search_strategy import search_strategy
 from ...allowance import Allowance
 from ...definition.catalogue import reading_once
 from ...definition.test import Test
 from ...driving.replay_command import command, replay_command
+from ...driving.strategy import strategy_name
 from ...investigation import Investigation
 from ...run import Progress, Recording, RunResult, run, store
 from ...worlds.choice import kind_of_test
@@ -111,7 +110,7 @@ class _Work:
         aftermath = Aftermath("the search for its place and its story", self._has_failed)
         try:
             with aftermath:
-                result = self._run_and_blame() if job.blames else self._run(job.test, job.directory, tell=self._know)
+                result = self._run_and_blame()
                 self._result = result
                 if job.shrink_seconds:
                     shrinking = _shrink(job, result, time.monotonic() - self._begun, self._investigation)
@@ -132,10 +131,11 @@ class _Work:
 
     def _run_and_blame(self) -> RunResult:
         job = self._job
+        search_run = search_strategy(strategy_name(job.test.plan)).search_run if job.blames else None
+        if search_run is None:
+            return self._run(job.test, job.directory, tell=self._know)
         folder = None if job.directory is None else Path(job.directory).parent
-        plan = job.test.plan
-        kind = WalkRun if plan and plan.walk else StallRun if plan and plan.stalls else AimedRun
-        self._searched = searched = kind(self._run_unkept, self._investigation, self._know, folder)
+        self._searched = searched = search_run(self._run_unkept, self._investigation, self._know, folder)
         searched.effort = job.effort or searched.effort
         searched.judge(job.test)
         searched.find_place(job.unplaced)

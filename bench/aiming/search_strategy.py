@@ -1,0 +1,60 @@
+"""The interface between a search and its strategies. bench/driving/strategy.py has their table."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from splitbrain.reports.effort import Effort, RunKind
+from splitbrain.support.loading import resolve
+
+from ..definition.test import Test
+from ..driving.strategy import STRATEGIES, Strategy
+from .ledger import Ledger
+from .search_run import SearchRun
+from .site_table import SiteTable
+
+
+@dataclass(frozen=True)
+class SearchState:
+    """The knowledge from which a strategy plans its next run."""
+
+    earlier: int
+    """The number of earlier runs of this strategy."""
+    fixed: Collection[str]
+    """The sizes of the test that must not change."""
+    ledger: Ledger
+    crash_points: SiteTable
+
+
+@dataclass(frozen=True)
+class Turn:
+    """A planned run. Failures with the `unplaced` keys are not localized, because an earlier one was."""
+
+    test: Test
+    effort: Effort
+    unplaced: tuple[str, ...] = ()
+
+
+class SearchStrategy(Strategy, ABC):
+    search_run: type[SearchRun] | None = None
+    """Runs a plan of this strategy, with the reruns that confirm and localize a failure. None if there are none."""
+    has_risky_moves = False
+    """Whether the plan itself can break a correct system. Then a regression test needs `search_run` too."""
+
+    @abstractmethod
+    def applies(self, test: Test) -> bool:
+        """Whether the system and the user's options allow this strategy."""
+
+    @abstractmethod
+    def next_turn(self, test: Test, state: SearchState) -> Turn:
+        """Plan a run from the test with its seed."""
+
+    @abstractmethod
+    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+        """The test with a fresh plan like a stored one, which may no longer fit the system's code."""
+
+
+def search_strategy(name: RunKind) -> SearchStrategy:
+    strategy: SearchStrategy = resolve(STRATEGIES[name].home)()
+    return strategy

@@ -1,0 +1,46 @@
+"""Thread suspension: one thread of a server is suspended while the others keep running."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from msgspec.structs import replace
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.effort import Effort
+
+from ..definition.test import Test
+from ..driving.preparation import Prepared
+from . import sizes
+from .search_strategy import SearchState, SearchStrategy, Turn
+from .site_table import SiteTable
+from .stall_run import StallRun
+from .stalls import can_stall, stalling, with_riding_stalls
+
+
+class ThreadSuspension(SearchStrategy):
+    search_run = StallRun
+
+    def applies(self, test: Test) -> bool:
+        return can_stall(test)
+
+    def next_turn(self, test: Test, state: SearchState) -> Turn:
+        chosen, points = sizes.of_drawn_run(test, state.earlier, state.fixed), state.ledger.stalls
+        ends_with_kills = state.ledger.has_sites and state.earlier % tuning.WITHOUT_KILLS > 0
+        test = stalling(replace(test, **chosen), points, ends_with_kills=ends_with_kills)
+        return Turn(test, Effort("stall", tuple(chosen.items())), tuple(sorted(points.unplaced)))
+
+    def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
+        if stored_plan["faults"]:
+            return with_riding_stalls(test)
+        stalls = stored_plan["stalls"]
+        ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")
+        return stalling(test, SiteTable(), ends_with_kills=ends_with_kills)
+
+    def validate(self, prepared: Prepared) -> None:
+        if not prepared.system.fault_model.traced:
+            raise UsageError("thread suspension requires an external program in simulated mode: use --mode simulated")
+
+    def describe(self, plan: Plan, scheduled: str) -> str:
+        return f"{scheduled}, with thread suspension" if plan.faults else "thread suspension"

@@ -1,0 +1,82 @@
+"""The table of search strategies, and the part of their interface that a single run needs.
+
+A strategy is one class and one row of `STRATEGIES`. Its class derives from `SearchStrategy`
+(bench/aiming/search_strategy.py), which adds the planning of runs. Classes are loaded late, so a plain run needs none.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from splitbrain.nemesis.aiming.aimer import Aimer
+from splitbrain.nemesis.aiming.packet_count import PacketCount
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.plan import Plan
+from splitbrain.reports.effort import RunKind
+from splitbrain.support.loading import resolve
+from splitbrain.systems.system import System
+
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from .stepped_course import SteppedCourse
+
+if TYPE_CHECKING:
+    from .preparation import Prepared
+
+
+class Entry(NamedTuple):
+    """`field` is the field of `Plan` with the strategy's parameters. A plan sets at most one of these fields."""
+
+    field: str
+    home: str
+
+
+STRATEGIES: Final[dict[RunKind, Entry]] = {
+    "aimed": Entry("aim", "splitbrain.bench.aiming.crash_point_strategy:CrashPointInjection"),
+    "drawn": Entry("", "splitbrain.bench.aiming.random_strategy:RandomFaults"),
+    "walk": Entry("walk", "splitbrain.bench.aiming.churn_strategy:QuorumChurn"),
+    "stall": Entry("stalls", "splitbrain.bench.aiming.suspension_strategy:ThreadSuspension"),
+}
+"""A search starts its strategies in this order."""
+
+
+class Steering(NamedTuple):
+    """A course that chooses faults and requests during the run, and the observers that the world must notify."""
+
+    course: SteppedCourse
+    aimer: Aimer | None = None
+    count: PacketCount | None = None
+
+
+class Strategy:
+    """How a plan is run. The defaults apply to a plain fault schedule."""
+
+    guards_keys = True
+    """Whether keys are protected from writes after a fault, until every server was read (key_guard.py)."""
+
+    def validate(self, prepared: "Prepared") -> None:
+        """Raises UsageError if the plan does not fit the test."""
+
+    def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering | None:
+        """None if the run follows the plan's fault schedule."""
+        return None
+
+    def describe(self, plan: Plan, scheduled: str) -> str:
+        """The faults for the header of a run. `scheduled` describes the fault schedule."""
+        return scheduled
+
+    def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float | None:
+        """The length of a shortened plan relative to the original run. None if the requests determine it."""
+        return None
+
+
+def strategy_of(plan: Plan) -> Strategy:
+    name = strategy_name(plan)
+    return Strategy() if name == "drawn" else resolve(STRATEGIES[name].home)()
+
+
+def strategy_name(plan: Plan | Mapping[str, Any] | None) -> RunKind:
+    """The strategy of a plan, or of its stored form."""
+    for name, (field, _) in STRATEGIES.items():
+        if plan.get(field) if isinstance(plan, Mapping) else getattr(plan, field, None):
+            return name
+    return "drawn"
