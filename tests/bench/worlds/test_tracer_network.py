@@ -144,7 +144,7 @@ def test_the_user_s_files_in_tmp_stay_visible(size: int, is_copy: bool, host: Ho
 @pytest.mark.parametrize(
     ("program", "limit"),
     [
-        ("print('verify failed: certificate has expired')", "date, 2030-01-01, which --date"),
+        ("print('verify failed: certificate has expired')", "date, 2030-01-01 (change it with --date"),
         ("socket.gethostbyname('absent.invalid')", "looked up a host name"),
         ("socket.socket(type=socket.SOCK_DGRAM).sendto(b'', ('239.1.1.1', 9))", "multicast"),
     ],
