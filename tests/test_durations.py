@@ -37,13 +37,13 @@ def test_budgets_and_promises_take_them_too(given: object) -> None:
 
 
 def test_a_short_time_with_a_unit_is_not_asked_for_its_unit() -> None:
-    with pytest.raises(UsageError, match=r"delay is 1us, which is too short: give at least 0\.01ms"):
+    with pytest.raises(UsageError, match=r"delay is 1us, which is too short: expected at least 0\.01ms"):
         length_of("delay", "1us")
 
 
 @pytest.mark.parametrize("given", ["", "s", "3x", "1m30", "-1s", "nan", "1e99s", "3 sec", 0.5, True, None, -1])
 def test_other_values_are_refused(given: object) -> None:
-    with pytest.raises(UsageError, match=r"time is .*: give a time with its unit"):
+    with pytest.raises(UsageError, match=r"time is .*: expected a duration with a unit"):
         length_of("time", given)
     assert not isinstance(given, str) or nanoseconds(given) == 0
 
@@ -74,9 +74,9 @@ def test_a_plan_has_times_in_triggers_and_repeats(tmp_path: Path) -> None:
     ],
 )
 def test_a_number_that_was_meant_as_seconds_is_refused(wrong: dict, tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"plan.json: fault 1: \w+ is .*: give a time with its unit"):
+    with pytest.raises(UsageError, match=r"plan.json: fault 1: \w+ is .*: expected a duration with a unit"):
         plan(tmp_path, {**KILL, "unit": 7}, {**KILL, **wrong})
-    with pytest.raises(UsageError, match="give a time with its unit"):
+    with pytest.raises(UsageError, match="expected a duration with a unit"):
         sb.run("raft", schedule=[Fault(**{**KILL, **wrong})])
 
 

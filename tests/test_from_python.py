@@ -138,7 +138,7 @@ def test_check_takes_what_is_meant(tmp_path: Path) -> None:
         (([1, 2],), r"check\(\) takes a splitbrain.History or the path of a file, not a list"),
         ((INVALID, splitbrain.register), r"not a function: call it, as in register\(\)"),
         ((INVALID, "regsiter"), "no model named 'regsiter'"),
-        ((INVALID, None, "soon"), "the budget is 'soon': give a time with its unit"),
+        ((INVALID, None, "soon"), "the budget is 'soon': expected a duration with a unit"),
     ],
 )
 def test_check_says_what_to_write(arguments: tuple[object, ...], message: str) -> None:

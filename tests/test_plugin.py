@@ -132,9 +132,7 @@ def test_a_new_project_replaces_nothing(
     monkeypatch.chdir(tmp_path)
     (tmp_path / "tickets.py").write_text("mine")
     assert main.run(["new", "."]) == 254
-    assert capsys.readouterr().err == (
-        "splitbrain: tickets.py exists already, and stays as it is: choose another directory\n"
-    )
+    assert capsys.readouterr().err == ("splitbrain: tickets.py already exists: choose a different directory\n")
     assert [path.name for path in tmp_path.iterdir()] == ["tickets.py"]
     assert main.run(["new", "tickets.py/inside"]) == 254
     assert main.run(["new", "other", "--kind", "sever"]) == 254

@@ -64,7 +64,9 @@ def test_each_test_gets_a_seed_even_without_time(pytester: pytest.Pytester, work
     outcomes = result.parseoutcomes()
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     assert {outcomes["passed"], outcomes["failed"]} <= ({1, 2} if workers else {1})
-    result.stdout.fnmatch_lines([f"splitbrain: {outcomes['skipped']} seeds were not tried: --splitbrain-time is over"])
+    result.stdout.fnmatch_lines(
+        [f"splitbrain: {outcomes['skipped']} seeds were not tried: --splitbrain-time limit reached"]
+    )
 
 
 @pytest.mark.slow
@@ -129,7 +131,7 @@ def test_methods_of_unittest_try_each_seed(pytester: pytest.Pytester) -> None:
 def test_a_time_that_is_none_is_refused(pytester: pytest.Pytester) -> None:
     result = run(pytester, "--splitbrain-time", "soon")
     assert result.ret == pytest.ExitCode.USAGE_ERROR
-    result.stderr.fnmatch_lines(["*'soon' is not a length of time: give a number with ms, s, m or h, as in 10m*"])
+    result.stderr.fnmatch_lines(["*'soon' is not a duration: expected a number with ms, s, m or h, as in 10m*"])
 
 
 @pytest.mark.slow
@@ -218,4 +220,4 @@ def test_a_test_fails_if_all_its_seeds_proved_nothing(pytester: pytest.Pytester,
     result = run(pytester, *workers)
     assert (result.ret, result.parseoutcomes()["failed"]) == (pytest.ExitCode.TESTS_FAILED, 2)
     result.stdout.fnmatch_lines_random(["FAILED *::test_store[[]*-1*", "FAILED *::test_none*"])
-    result.stdout.fnmatch_lines(["this test proved nothing, because all 3 seeds *", "  inert: no fault had an effect"])
+    result.stdout.fnmatch_lines(["this test is inconclusive: all 3 seeds *", "  inert: no fault had an effect"])

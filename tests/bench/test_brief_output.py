@@ -124,7 +124,7 @@ def test_verbose_has_the_tables_and_a_flag_wins_over_the_environment(printed, mo
 @pytest.mark.parametrize("command", ["check", "explain", "replay", "shrink"])
 def test_latest_works_in_every_command_and_quiet_is_one_line(printed, command):
     printed(1, "run", *BUG, "--seed", 1, "--operations", 5)
-    lines = [line for line in printed(1, command, "latest", "-q") if "recorded by other code" not in line]
+    lines = [line for line in printed(1, command, "latest", "-q") if "recorded with different code" not in line]
     assert [line.split()[0] for line in lines] == ["INVALID"]
 
 

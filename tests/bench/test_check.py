@@ -60,7 +60,7 @@ def test_a_folder_stands_for_the_histories_in_it(capsys: pytest.CaptureFixture[s
     assert check("f", "--model", "*.edn=register:0") == 0
     out, err = capsys.readouterr()
     assert [line.split()[1] for line in out.splitlines()] == ["f/b.edn", "f/deep/er/a.jsonl", "f/runs/one"]
-    assert err == "splitbrain: f/README.md: passed over, it is in none of the known formats\n"
+    assert err == "splitbrain: f/README.md: skipped, unrecognized format\n"
 
 
 STALE_IN_SQL = """session,statement,result,start,end
@@ -123,7 +123,10 @@ def test_files_of_clients_are_no_histories_each(capsys: pytest.CaptureFixture[st
     assert check(*(write(f"g/client-{number}.jsonl", alone % 0) for number in range(2))) == 2
     assert check(*(write(f"h/client-{number}.jsonl", alone % number) for number in range(2))) == 0  # also if joined
     assert check(*(write(f"f/client-{number}.jsonl", f"{alone % 0}\n{alone % 1}") for number in range(3))) == 0
-    assert "f/client-0.jsonl and 2 more files are named after clients, and were judged alone" in capsys.readouterr().err
+    assert (
+        "f/client-0.jsonl and 2 more files are named after clients, and were checked separately"
+        in capsys.readouterr().err
+    )
 
 
 def test_a_folder_without_a_history_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
@@ -221,7 +224,7 @@ def test_help_states_the_default_budgets(capsys: pytest.CaptureFixture[str]) -> 
 )
 def test_amounts_of_memory(given: str, fine: bool, capsys: pytest.CaptureFixture[str]) -> None:
     assert check(write("h.jsonl", OURS), "--memory", given) == (0 if fine else 254)
-    assert ("is not an amount of memory" in capsys.readouterr().err) is not fine
+    assert ("is not a memory size" in capsys.readouterr().err) is not fine
 
 
 def test_a_malformed_line_gives_file_line_and_reason_in_one_line(capsys: pytest.CaptureFixture[str]) -> None:

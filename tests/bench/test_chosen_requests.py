@@ -72,13 +72,13 @@ def test_values_are_those_of_histories() -> None:
     ("request_", "message"),
     [
         (Request("read", thread=2), "request 0 has thread 2, but the 2 clients are numbered from 0"),
-        (Request("read", at=SECOND), "request 0 comes at 1 s, and faults end at 1 s: give the test more `time`"),
-        (Request("read", at=-1), "request 0: at is -1: give a whole number, or None"),
-        (Request("read", at=0.5), "request 0: at is 0.5: give a time with its unit"),  # type: ignore[arg-type]
+        (Request("read", at=SECOND), "request 0 is scheduled at 1 s, but faults end at 1 s: increase `time`"),
+        (Request("read", at=-1), "request 0: at is -1: expected an integer or None"),
+        (Request("read", at=0.5), "request 0: at is 0.5: expected a duration with a unit"),  # type: ignore[arg-type]
         (Request("read", key=0.5), "request 0: 0.5 is a key: use null, integers, strings or lists of those"),
-        (Request(""), "request 0: f is '': give the name of an operation"),
+        (Request(""), "request 0: f is '': expected an operation name"),
         ({"g": "read"}, "request 0: got an unexpected keyword argument 'g'"),
-        ("read", "requests are a list of splitbrain.Request"),
+        ("read", "requests must be a list of splitbrain.Request"),
     ],
 )
 def test_requests_that_cannot_be_meant(request_: Request, message: str) -> None:

@@ -81,7 +81,7 @@ def test_check_writes_a_page_on_one_history(capsys: pytest.CaptureFixture[str]) 
     assert splitbrain("check", path, "--report", path) == 254
     assert path.read_text() == INVALID
     assert splitbrain("check", path, "--report", "nowhere/page.html") == 254
-    assert "--report nowhere/page.html: there is no folder nowhere" in capsys.readouterr().err
+    assert "--report nowhere/page.html: directory nowhere does not exist" in capsys.readouterr().err
 
 
 def test_1_for_a_history_that_is_not_linearizable(capsys: pytest.CaptureFixture[str]) -> None:
@@ -147,7 +147,7 @@ def hard(values: int) -> str:
 
 def test_2_for_unknown(capsys: pytest.CaptureFixture[str]) -> None:
     assert splitbrain("check", history("h.jsonl", hard(9)), "--time", "1ns") == 2
-    assert capsys.readouterr().out.startswith("UNKNOWN")
+    assert capsys.readouterr().out.startswith("INCONCLUSIVE")
 
 
 @pytest.mark.slow
@@ -175,13 +175,13 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
         (["run"], "Missing argument 'SYSTEM'"),
         (["dance"], "No such command 'dance'"),
         (["run", "ping_pong", "--clients", "0"], "Invalid value for '--clients'"),
-        (["run", "ping_pong", "--time", "soon"], "'soon' is not a length of time"),
+        (["run", "ping_pong", "--time", "soon"], "'soon' is not a duration"),
         (["run", "primary_bakcup"], "no system named 'primary_bakcup': did you mean primary_backup?"),
         (["run", "nowhere:system"], "there is no module nowhere here"),
-        (["run", ":nobody"], "system ':nobody': give module:attribute, both of them"),
+        (["run", ":nobody"], "system ':nobody': expected module:attribute"),
         (["run", "quits:system"], "importing quits failed: SystemExit: 0"),
         (["run", "faulty_systems:nobody"], "'nobody' in faulty_systems does not exist"),
-        (["run", "faulty_systems:aimless"], "give --workload module:attribute"),
+        (["run", "faulty_systems:aimless"], "pass --workload module:attribute"),
         (["run", "faulty_systems:Echo"], "'Echo' in faulty_systems is a type: did you mean faulty_systems:"),
         (["run", "json:system"], "'system' in json does not exist: it must be a splitbrain.System"),
         (["run", "ping_pong", "--faults", "meteor"], "there is no 'meteor'"),
@@ -439,7 +439,7 @@ def test_replay_warns_of_fields_that_it_does_not_know(capsys: pytest.CaptureFixt
     recorded.write_text(recorded.read_text().replace('"clients": 5', '"clients": 5, "sped\\u001b": 7'))
     capsys.readouterr()
     assert splitbrain("replay", "latest") == 0
-    assert "/test.json: there is no test.sped\\x1b in this version: left out" in capsys.readouterr().err
+    assert "/test.json: this version does not support test.sped\\x1b" in capsys.readouterr().err
     assert splitbrain("replay", "latest", "--exact") == 254
 
 
@@ -584,11 +584,11 @@ def test_replay_takes_the_plan_that_was_recorded(capsys: pytest.CaptureFixture[s
         assert "splitbrain replay runs/default/" in out
     (recorded / "plan.json").write_text('{"format": 1, "faults": [{"family": "typhoon"}]}')
     assert splitbrain("replay", recorded) == 254
-    assert "plan.json: not a plan as this version knows it" in capsys.readouterr().err
+    assert "plan.json: invalid fault schedule" in capsys.readouterr().err
     (recorded / "plan.json").unlink()
     (recorded / "faults.jsonl").write_text('{"fault": {"family": "typhoon"}}\n')
     assert splitbrain("replay", recorded) == 254
-    assert "faults.jsonl: line 1 is no fault as this version knows it" in capsys.readouterr().err
+    assert "faults.jsonl: line 1 is not a valid fault" in capsys.readouterr().err
     (recorded / "faults.jsonl").unlink()
     assert splitbrain("replay", recorded) == 0
     assert "NOT the same as recorded" in capsys.readouterr().out
@@ -687,7 +687,7 @@ def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(
     assert splitbrain("demo") == 0
     out = capsys.readouterr().out
     assert out.index("candidate → leader") < out.index("c0 → s2  Request f=read")
-    assert out.index("\nINVALID  ") < out.index("with the bug taken out") < out.index("\nVALID  ")
+    assert out.index("\nINVALID  ") < out.index("without the bug") < out.index("\nVALID  ")
     (report,) = (line.removeprefix("Report: ") for line in out.splitlines() if line.startswith("Report: "))
     assert Path(report).is_file()
     assert splitbrain("explain") == 1

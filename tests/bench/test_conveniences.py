@@ -73,7 +73,7 @@ def test_a_run_that_proves_nothing_says_what_to_do(printed):
     Path("late.json").write_text('[{"family": "kill", "on": "s1", "at": "9s", "lasts": "1s"}]')
     text = printed(2, "run raft --faults late.json --operations 5 --seed 1")
     assert "INCONCLUSIVE" in text
-    assert "This run tested no fault. Try" in text
+    assert "No fault was tested. Try" in text
 
 
 def test_the_examples_in_the_help_are_accepted():
@@ -151,7 +151,7 @@ def test_paths_in_defaults_start_at_the_folder_of_the_file(printed, monkeypatch)
     ("text", "problem"),
     [
         ("[tool.splitbrain.chek]\ntime = '1s'", "has no key 'chek': did you mean check?"),
-        ("[tool.splitbrain]\nruns-dir = true", "runs-dir is true: give the value"),
+        ("[tool.splitbrain]\nruns-dir = true", "runs-dir is true: expected the value"),
         ("[tool.splitbrain]\nruns_dir = 'x'", "did you mean runs-dir?"),
     ],
 )
@@ -173,11 +173,11 @@ def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(printed):
     ("text", "problem"),
     [
         ("[tool.splitbrain]\nclient = 2", "has no key 'client': did you mean clients?"),
-        ("[tool.splitbrain.run]\nfor = 2", "[tool.splitbrain.run] has no key 'for'"),
-        ('[tool.splitbrain]\ntime = "soon"', "time: 'soon' is not a length of time"),
+        ("[tool.splitbrain.run]\nkeep = 2", "[tool.splitbrain.run] has no key 'keep'"),
+        ('[tool.splitbrain]\ntime = "soon"', "time: 'soon' is not a duration"),
         ("[tool.splitbrain]\nseeds = 0", "seeds: 0 is not in the range"),
-        ('[tool.splitbrain]\nshrink = "no"', "give true or false"),
-        ("[tool.splitbrain\n", "is not TOML"),
+        ('[tool.splitbrain]\nshrink = "no"', "expected true or false"),
+        ("[tool.splitbrain\n", "invalid TOML"),
     ],
 )
 def test_a_wrong_default_gets_one_line(printed, text, problem):

@@ -216,7 +216,7 @@ def test_who_interrupts_a_run_twice_is_told_where_its_history_is(
 
     monkeypatch.setattr("splitbrain.bench.playing.warnings_of", interrupted)
     assert main.run(["run", "ping_pong", "--bug", "previous-ping", "--faults", "none", "--seed", "1"]) == 2
-    command = capsys.readouterr().err.splitlines()[-1].partition("the recorded history is kept; check it with: ")[2]
+    command = capsys.readouterr().err.splitlines()[-1].partition("the recorded history is saved; check it with: ")[2]
     assert main.run(command.split()[1:]) == 1
 
 

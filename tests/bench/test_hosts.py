@@ -28,7 +28,7 @@ def test_a_host_is_named_as_ssh_does(text: str, host: Host) -> None:
 
 @pytest.mark.parametrize("text", ["", "@one", "one:", "one:x", "one:0", "one:65536", "::1", "[::1]:22", "a b", "a,b"])
 def test_what_is_no_host_is_an_error(text: str) -> None:
-    with pytest.raises(UsageError, match="is no host: give user@host:port"):
+    with pytest.raises(UsageError, match="is not a valid host"):
         parse_host(text)
 
 
@@ -37,7 +37,7 @@ def test_a_file_names_a_host_on_each_line_and_may_have_comments(tmp_path: Path) 
     path.write_text("# ours\nroot@one\n\n  two:2222   # the slow one\n")
     assert read_hosts(path) == ("root@one", "two:2222")
     path.write_text("one\ntwo:no\n")
-    with pytest.raises(UsageError, match=f"{path}:2: 'two:no' is no host"):
+    with pytest.raises(UsageError, match=f"{path}:2: 'two:no' is not a valid host"):
         read_hosts(path)
     with pytest.raises(UsageError, match="cannot be read: no such file"):
         read_hosts(tmp_path / "none")

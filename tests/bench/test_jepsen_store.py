@@ -65,7 +65,7 @@ def test_one_run(name: str, store: Path, capsys: pytest.CaptureFixture[str]) -> 
 def test_a_run_that_was_killed_has_only_its_log(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run_ = store / "latest"
     (run_ / "history.edn").unlink()
-    assert check(run_, capsys)[1] == ["VACUOUS history.txt"]  # it has only a write
+    assert check(run_, capsys)[1] == ["INCONCLUSIVE history.txt"]  # it has only a write
 
 
 def test_what_somebody_else_put_there_counts(store: Path, capsys: pytest.CaptureFixture[str]) -> None:

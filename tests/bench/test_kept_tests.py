@@ -57,7 +57,7 @@ def test_both_tests_fail_after_a_harmless_change(change, after):
 @pytest.mark.long
 def test_both_tests_pass_after_the_fix_and_say_that_their_site_is_gone(after):
     printed = after(FIX)
-    assert ("2 passed" in printed, printed.count("no server comes to the point")) == (True, 2)
+    assert ("2 passed" in printed, printed.count("no server reaches")) == (True, 2)
 
 
 def test_each_server_takes_the_leaders_place_together_with_its_client():

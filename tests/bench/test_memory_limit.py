@@ -31,7 +31,7 @@ def test_lack_of_memory_is_one_line(limit, field, tmp_path):
     ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
     assert (ended.returncode, ended.stdout) == (254, "")
     (line,) = ended.stderr.splitlines()
-    assert line.startswith("splitbrain: history.jsonl: there is not enough memory")
+    assert line.startswith("splitbrain: history.jsonl: not enough memory")
 
 
 def test_a_reading_that_lacks_memory_is_not_taken_for_an_impossible_one(monkeypatch):

@@ -209,7 +209,7 @@ def test_from_the_command_line(
     assert main.run(command.split()) == 1
     assert "Same as recorded" in capsys.readouterr().out
     assert main.run(["shrink", "mine", "--emit-test", "test_mine.py"]) == 254
-    assert "test_mine.py exists already, and stays as it is" in capsys.readouterr().err
+    assert "test_mine.py already exists" in capsys.readouterr().err
 
 
 @pytest.mark.slow
@@ -222,7 +222,7 @@ def test_of_a_run_in_real_time_the_history_is_made_small(
     recorded.write_text(recorded.read_text().replace('"simulated"', '"local"'))
     assert main.run(["shrink", "mine"]) == 1
     said = capsys.readouterr().out
-    assert "The run was in real time, and was not repeated." in said
+    assert "Real-time runs are not rerun." in said
     small = load(tmp_path / "runs" / "shrunk" / "mine.jsonl")
     assert len(small) <= 5
     assert check(small, "kv").validity == "invalid"

@@ -31,11 +31,11 @@ def test_what_is_chosen_stays() -> None:
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        ({"time": 20}, 'time is 20 ns: give a time with its unit, such as "20s"'),
-        ({"timeout": 0.5}, "timeout is 0.5: give a time with its unit"),
-        ({"servers": "3"}, "servers is '3': give a whole number"),
-        ({"clients": 0}, "clients is 0: a test needs at least 1"),
-        ({"seed": -1}, "seed is -1: a test needs at least 0"),
+        ({"time": 20}, 'time is 20 ns: expected a duration with a unit, such as "20s"'),
+        ({"timeout": 0.5}, "timeout is 0.5: expected a duration with a unit"),
+        ({"servers": "3"}, "servers is '3': expected an integer"),
+        ({"clients": 0}, "clients is 0: expected at least 1"),
+        ({"seed": -1}, "seed is -1: expected at least 0"),
     ],
 )
 def test_numbers_that_cannot_be_meant(given: dict[str, object], message: str) -> None:

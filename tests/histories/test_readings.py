@@ -27,7 +27,7 @@ def test_the_question_comes_with_commands(tmp_path: Path, capsys: pytest.Capture
     path = table(tmp_path, TERM)
     assert run(["check", path, "--model", "register"]) == 2
     assert capsys.readouterr().out.replace(path, "h.csv").splitlines() == [
-        "UNKNOWN  h.csv  It depends on what `term` is:",
+        "INCONCLUSIVE  h.csv  It depends on what `term` is:",
         "  no meaning → invalid   splitbrain check h.csv --model register --fields none=term",
         "  the key    → valid     splitbrain check h.csv --model register --fields key=term",
         "  Read as --fields client=client,f=op,value=value,call=start,return=end,none=term: 3 records, 3 operations",

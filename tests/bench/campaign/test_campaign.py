@@ -138,11 +138,11 @@ def test_an_example_that_was_cut_short_is_kept_anew() -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (["ping_pong", "--resume"], "there is no campaign ping_pong in runs to go on with: leave out --resume"),
+        (["ping_pong", "--resume"], "no campaign named ping_pong in runs: omit --resume"),
         (["pingpong"], "no system named 'pingpong': did you mean ping_pong?"),
-        (["ping_pong", "--seeds", 1, "--for", "1s"], "--seeds and --for exclude each other: leave one out"),
+        (["ping_pong", "--seeds", 1, "--for", "1s"], "--seeds and --for are mutually exclusive"),
         (["mine.toml"], "mine.toml: cannot be read: No such file or directory"),
-        (["mine.toml", "raft"], "mine.toml says which systems are tested: give it alone"),
+        (["mine.toml", "raft"], "mine.toml already lists the systems to test"),
         (["ping_pong", "--junit", "no/junit.xml"], "no/junit.xml: there is no directory no"),
     ],
 )
@@ -158,7 +158,7 @@ def test_what_cannot_be_meant_is_told_in_a_line(
 def test_other_tests_are_not_mixed_with_those_that_are_done(capsys: pytest.CaptureFixture[str]) -> None:
     assert campaign("ping_pong", "--seeds", 1) == 0
     assert campaign("ping_pong", "--seeds", 1, "--resume", "--faults", "none") == 254
-    assert "has other tests: leave out --resume to begin anew" in capsys.readouterr().err
+    assert "has different configurations: omit --resume" in capsys.readouterr().err
 
 
 def test_every_combination_is_tested() -> None:
@@ -216,19 +216,25 @@ def test_the_command_line_overrides_the_file() -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("system = ", "is not TOML: "),
-        ("seeds = 3", "no system is named"),
-        ('system = "raft"\nworkloads = "kv"', "there is no key 'workloads': did you mean workload?"),
-        ('system = "raft"\nzzz = 1', "there is no key 'zzz': the keys are the options of `splitbrain run`"),
+        ("system = ", "invalid TOML: "),
+        ("seeds = 3", "missing key system"),
+        ('system = "raft"\nworkloads = "kv"', "unknown key 'workloads': did you mean workload?"),
+        ('system = "raft"\nzzz = 1', "unknown key 'zzz': the keys are the options of `splitbrain run`"),
         ('system = "raft"\nclients = "many"', "'many' is not a valid integer"),
-        ('system = "raft"\nfaults = []', "faults is an empty list: give at least one value, or leave it out"),
+        ('system = "raft"\nfaults = []', "faults is an empty list: add a value, or remove the key"),
         ('system = "raft"\nworkload = "bank"', "raft does not serve the workload bank"),
-        ('system = ["etcd", "pysyncobj"]\nfaults = "power"', "in a test of pysyncobj: faults: power is beyond"),
-        ('system = "raft"\nseeds = 0', "seeds is 0: give a whole number, at least 1"),
-        ('system = "raft"\nseeds = 1\nfor = "1s"', "seeds and for exclude each other"),
-        ('system = "raft"\nfor = "soon"', "'soon' is not a length of time"),
-        ('system = "raft"\nknown = "a"', "known is a list of causes"),
-        ('[[tests]]\nsystem = "raft"\nseeds = 1', "seeds is for all tests: write it above the first [[tests]]"),
+        (
+            'system = ["etcd", "pysyncobj"]\nfaults = "power"',
+            "in a configuration of pysyncobj: faults: power is beyond",
+        ),
+        ('system = "raft"\nseeds = 0', "seeds is 0: expected an integer of at least 1"),
+        ('system = "raft"\nseeds = 1\nfor = "1s"', "seeds and for are mutually exclusive"),
+        ('system = "raft"\nfor = "soon"', "'soon' is not a duration"),
+        ('system = "raft"\nknown = "a"', "known must be a list"),
+        (
+            '[[tests]]\nsystem = "raft"\nseeds = 1',
+            "seeds applies to the whole campaign: move it above the first [[tests]]",
+        ),
     ],
 )
 def test_a_file_is_told_what_is_wrong_in_it(text: str, message: str) -> None:

@@ -197,7 +197,7 @@ def test_known_causes_do_not_fail_and_are_still_remembered(night: Nights) -> Non
     assert night(".", 1, "n.toml") == night(only(0), 1, "n.toml") == (0, {"known": 1})
     assert night(only(0), 1) == STILL
     night("y", 1, "n.toml")
-    assert '"rafts: lost write" in `known` does not match the cause "raft: lost write"' in night.printed.err
+    assert '"rafts: lost write" in `known` does not match the failure group "raft: lost write"' in night.printed.err
 
 
 def test_a_removed_system_does_not_fail_and_is_not_gone(night: Nights) -> None:

@@ -113,7 +113,7 @@ def test_processes_do_not_outlive_the_bench(
     command = [*BENCH, *LONG, "--network", network, "--runs-dir", str(tmp_path / "runs")]
     with subprocess.Popen(command, env=environment, stderr=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as bench:
         assert bench.stderr is not None
-        while "0.0 s of the system" not in (line := bench.stderr.readline()) and "operations" not in line:
+        while "0.0 s into the run" not in (line := bench.stderr.readline()) and "operations" not in line:
             assert line, "the bench ended too early"
         servers = [owned.Process(*map(int, line.split())) for line in recorded(root)[1:]]
         strike(bench)

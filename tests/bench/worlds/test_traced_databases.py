@@ -265,7 +265,7 @@ def test_a_test_of_an_own_server_keeps_the_date_on_which_it_was_made(monkeypatch
     assert "date='2040-02-03'" in repr(test)
     others = Test("etcd", world="simulated"), Test("variants:plain", world="simulated", planner=4), Test("raft")
     assert {each.date for each in others} == {"seeded"}
-    with pytest.raises(UsageError, match="date is '2040-02-30': give a day"):
+    with pytest.raises(UsageError, match="date is '2040-02-30': expected a date"):
         Test("variants:plain", date="2040-02-30")
 
 
