@@ -47,7 +47,7 @@ def explained(name: str, bug: str, workload: str, seed: int) -> str:
             run(["run", name, "--bug", bug, "--workload", workload, "--seed", str(seed), "--runs-dir", runs])
         with redirect_stdout(io.StringIO()) as output:
             run(["explain", "--runs-dir", runs])
-    text = output.getvalue().partition("\nThis replays")[0]
+    text = output.getvalue().partition("\nReproduce:")[0]
     text = "\n\n".join(part for part in text.split("\n\n") if "bugs.py" not in part.partition("\n")[0])  # its source
     lines = (line for line in text.splitlines(keepends=True) if "bugs.py" not in line)  # its functions name the bug
     return "".join(lines).replace(f"bug {bug}; ", "")

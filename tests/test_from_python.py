@@ -190,7 +190,7 @@ def test_check_takes_a_level() -> None:
     ]
     assert splitbrain.check(skew, level="snapshot-isolation")
     assert splitbrain.check(skew, level="serializable").validity is Validity.INVALID
-    with pytest.raises(UsageError, match="give only one of them"):
+    with pytest.raises(UsageError, match="pass a level or a model"):
         splitbrain.check(skew, "register", level="serializable")
 
 

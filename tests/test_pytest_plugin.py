@@ -188,10 +188,11 @@ SKIPPING = """
 import unittest
 import pytest
 import splitbrain
+from splitbrain.bench.suites.seeds import inconclusive
 
 def verify(proves):
     if not proves:
-        raise unittest.SkipTest("inert: no fault had an effect")
+        raise inconclusive("no fault had an effect")
 
 @pytest.mark.parametrize("good", [-1, 1])
 @splitbrain.seeds(3)
@@ -220,4 +221,4 @@ def test_a_test_fails_if_all_its_seeds_proved_nothing(pytester: pytest.Pytester,
     result = run(pytester, *workers)
     assert (result.ret, result.parseoutcomes()["failed"]) == (pytest.ExitCode.TESTS_FAILED, 2)
     result.stdout.fnmatch_lines_random(["FAILED *::test_store[[]*-1*", "FAILED *::test_none*"])
-    result.stdout.fnmatch_lines(["this test is inconclusive: all 3 seeds *", "  inert: no fault had an effect"])
+    result.stdout.fnmatch_lines(["this test is inconclusive: all 3 seeds *", "  inconclusive: no fault had an effect"])

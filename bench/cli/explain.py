@@ -246,7 +246,7 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
         else:
             yield from _events(path / SMALLEST if smallest else path, shown.record, wanted)
     yield Line("")
-    yield Line(f"This {shown.record.again}:", "dim")
+    yield Line(f"{shown.record.command_label}:", "dim")
     yield Line(f"  {shown.record.command}", "command")
 
 

@@ -140,13 +140,15 @@ def brief(
     if verbosity() == "quiet":
         return [*excuses, Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
     again = digest.again_lines(record) if shown.size == results.size else digest.again_lines(shown.record, record)
-    end = [*excuses, *remarks, verdict, *again, *files]
+    verdict_lines = digest.pass_lines(record) if record.grade == "valid" else [verdict]
+    end = [*excuses, *remarks, *verdict_lines, *again, *files]
     screen = digest.PASS_ROWS if record.grade == "valid" else digest.FAILURE_ROWS
     room = screen - spare - sum(map(rows, end))
     warnings = (*(text for text in record.warnings if text not in record.ignored), *warnings)
     if shown.violation is None:
         return [*digest.warning_lines(warnings, max(room, WARNING_ROWS), rows), *end]
-    sizes = [] if shown.size == results.size else [Line(f"{shrinkage(shown.size, results.size)}:", "dim")]
+    key_change = digest.key_change(results.violation, shown.violation)
+    sizes = [] if shown.size == results.size else [Line(f"{shrinkage(shown.size, results.size)}{key_change}:", "dim")]
     warned = digest.warning_lines(warnings, 3, rows)
     room -= sum(map(rows, (*sizes, *warned))) + 1
     return [

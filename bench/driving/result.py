@@ -59,7 +59,7 @@ def record_of(
     if graded != of_world and grade != "interrupted":
         sentence += f"; {watch.stopped}" if watch and watch.stopped else ""
         if grade == "valid" and summary.healed_at is not None:
-            sentence = _passed(sentence, measured, judged)
+            sentence = _passed(sentence, measured)
         if grade not in ("invalid", "crashed") and ERRORS not in sentence:
             sentence += commonest_errors(measured.operations)
     if played.world.caveat and grade not in ("invalid", "crashed", "interrupted"):
@@ -167,17 +167,11 @@ def _has_violation(judged: Verdicts) -> bool:
     return any(verdict.validity is Validity.INVALID for verdict in judged.verdicts)
 
 
-def _passed(sentence: str, measured: Measurement, judged: Verdicts) -> str:
+def _passed(sentence: str, measured: Measurement) -> str:
     """The reason of the checkers, followed by what the run has tested."""
     tested = measured.tested
     families = tested.families and f"faults: {tested.families}"
     succeeded = f"{tested.succeeded:,} succeeded"
-    for verdict in judged.verdicts:
-        if verdict.judged and verdict.judged < tested.succeeded and "witness" in verdict.details:
-            # Its reason counts only the operations of its model: no orders to a shard master, for example.
-            succeeded = (
-                f"{verdict.judged:,} of them succeeded, and {tested.succeeded - verdict.judged:,} of other kinds"
-            )
     parts = (sentence, succeeded, tested.phrase, families, extent_of(measured), caveats_of(measured))
     return "; ".join(filter(None, parts))
 

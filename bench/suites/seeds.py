@@ -13,7 +13,7 @@ F = TypeVar("F", bound=Callable[..., object])
 SEEDS: Final = "_splitbrain_seeds"
 """The attribute of a function that says with which seeds it is to be called."""
 EMPTY: Final = ("vacuous", "inert")
-"""The grades of runs that prove nothing. `verify` skips a test with a reason that begins with one of them."""
+"""The grades of runs that prove nothing."""
 NOTE: Final = "Splitbrain note: "
 """The start of a line that `verify` prints about a test that passes. The plug-in shows it although it was captured."""
 
@@ -45,9 +45,18 @@ def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
     return mark
 
 
+def inconclusive(reason: str) -> Exception:
+    """The `SkipTest` that `verify` raises for an inconclusive run."""
+    from unittest import SkipTest  # The pytest plug-in imports this module at startup.
+
+    error = SkipTest(f"inconclusive: {reason}")
+    vars(error)["is_inconclusive"] = True
+    return error
+
+
 def proved_nothing(error: BaseException) -> bool:
     """Whether this is how `verify` skips a run. A skip for another reason, such as a missing program, is not."""
-    return type(error).__name__ == "SkipTest" and str(error).partition(": ")[0] in EMPTY
+    return getattr(error, "is_inconclusive", False)
 
 
 def all_skipped(count: int, reason: str) -> str:

@@ -9,7 +9,6 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from typing import Final, Unpack
-from unittest import SkipTest
 
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.digest import counterexample
@@ -33,7 +32,7 @@ from ..second_failures import may_lack_requests, second_failure_lines
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
 from ..worlds.choice import kind_of_test
-from .seeds import EMPTY, NOTE, InterruptedFailureError
+from .seeds import EMPTY, NOTE, InterruptedFailureError, inconclusive
 from .variants import at_present_sites, lost_sites, variants
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
@@ -85,7 +84,7 @@ def verify(
         return _discarded(result)
     if record.grade in EMPTY and record.tested and record.tested.succeeded:
         _discarded(result)
-        raise SkipTest("; ".join((f"{record.grade}: {record.sentence}", *record.ignored)))
+        raise inconclusive("; ".join((record.sentence, *record.ignored)))
     lines: list[str] = []
     with Aftermath("its explanation") as aftermath:
         if result.interrupted:
@@ -118,12 +117,12 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
     advice = "search again with --until-failure"
     gone = f"no server comes to the point {lost[0]!r} any more" if lost else ""
     if lost and not any(effect.place for each in results for effect in each.record.effects):
-        raise SkipTest(f"inert: this test no longer tests anything, because {gone}: {advice}")
+        raise inconclusive(f"this test no longer tests anything, because {gone}: {advice}")
     if (
         not any(each.record.tested and each.record.tested.succeeded for each in results)
         and kind_of_test(passed.test).costly
     ):
-        raise SkipTest(f"vacuous: this test no longer tests anything, because no request succeeds: {advice}")
+        raise inconclusive(f"this test no longer tests anything, because no request succeeds: {advice}")
     tried = counted(len(results) - 1, "variant")
     if lost:
         _note(
@@ -217,7 +216,7 @@ def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[s
 
 
 def _again(result: RunResult) -> tuple[str, str]:
-    return f"This {result.record.again}:", f"  {result.record.command}"
+    return f"{result.record.command_label}:", f"  {result.record.command}"
 
 
 def _hypothesis() -> bool:

@@ -121,7 +121,8 @@ class OfModel:
             if master.validity is not Validity.VALID:
                 yield master
             elif data.validity is Validity.VALID:
-                yield replace(data, reason=f"{data.reason}, and so is the shard master")
+                orders = sum(each.f in ORDERS for each in history)
+                yield replace(data, reason=f"{data.reason}, as are {orders:,} on the shard master")
             else:
                 yield data
 

@@ -112,19 +112,19 @@ def test_1_for_a_broken_invariant(capsys: pytest.CaptureFixture[str]) -> None:
 
 def test_1_for_a_system_that_is_not_live_after_heal(capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("tired") == 1
-    assert "client c0: no ping was ok within 1 s" in capsys.readouterr().out
+    assert "client c0: no ping succeeded within 1 s" in capsys.readouterr().out
 
 
 def test_2_for_a_vacuous_run(capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("silent", "--beyond-tolerance") == 2
-    assert capsys.readouterr().out.startswith("VACUOUS  none of the 15 operations was ok")
+    assert capsys.readouterr().out.startswith("INCONCLUSIVE  none of the 15 operations was ok")
 
 
 def test_2_for_an_inert_run(capsys: pytest.CaptureFixture[str]) -> None:
     late = [{"family": "kill", "on": "s1", "at": 10**15, "lasts": "1s"}]
     Path("late.json").write_text(json.dumps(late))
     assert splitbrain("run", "faulty_systems:echo", "--faults", "late.json") == 2
-    assert capsys.readouterr().out.startswith("INERT  1 fault was planned, and it had no effect")
+    assert capsys.readouterr().out.startswith("INCONCLUSIVE  1 fault was planned, but it had no effect")
 
 
 def hard(values: int) -> str:
@@ -166,7 +166,7 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
     assert "Traceback" not in err
     command = out.splitlines()[-1].partition("check it with: splitbrain ")[2]
     assert splitbrain(*command.split()) == 2
-    assert "no answer was wrong until the run was cut short" in capsys.readouterr().out
+    assert "no violation before the run was cut short" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
@@ -187,9 +187,9 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
         (["run", "ping_pong", "--faults", "meteor"], "there is no 'meteor'"),
         (["run", "maelstrom", "--bin", "./caf\udce9"], "./caf\\udce9 is not UTF-8 text"),
         (["run", "ping_pong", "--faults", "no.json"], "no.json: cannot be read"),
-        (["run", "ping_pong", "--faults", HERE / "empty.json"], "empty.json: there is no fault in it"),
+        (["run", "ping_pong", "--faults", HERE / "empty.json"], "empty.json: contains no faults"),
         (["run", "ping_pong", "--workload", "kvv"], "no workload named 'kvv': did you mean kv?"),
-        (["run", "ping_pong", "--workload", "kv"], "does not serve the workload kv: choose ping"),
+        (["run", "ping_pong", "--workload", "kv"], "does not support the workload kv: choose ping"),
         (["run", "ping_pong", "--bug", "sloth"], "has no bug named 'sloth'"),
         (["replay", "nothing"], "nothing: no such run"),
         (["replay", "n" * 300], ": no such run"),
@@ -262,7 +262,7 @@ def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: s
     assert process.returncode == 1, err
     assert f"runs/ping_pong/{lost}: cannot be written: File too large" in err
     count = len(Path("runs/ping_pong/results.jsonl").read_text().splitlines())
-    assert count == 4 or "the finished tests are kept: make room, and go on with --resume" in err
+    assert count == 4 or "finished runs are saved: free some space and continue with --resume" in err
     assert f"{min(count + 1, 4)} × ping_pong: echo" in out, "the failure that could not be stored counts too"
     assert not Path("runs/ping_pong/index.html").exists()
     assert out.splitlines()[-2] == "Results: runs/ping_pong/results.jsonl"
@@ -348,7 +348,7 @@ def test_a_workload_that_raises_is_a_crash(capsys: pytest.CaptureFixture[str]) -
 @pytest.mark.parametrize("options", [(), ("--stop-on-violation",)])
 def test_a_checker_that_raises_is_no_verdict(options: Sequence[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("misjudged", *options) == 2
-    assert capsys.readouterr().out.startswith("UNKNOWN  the checker linearizable raised ZeroDivisionError: ")
+    assert capsys.readouterr().out.startswith("INCONCLUSIVE  the checker linearizable raised ZeroDivisionError: ")
     assert splitbrain("check", "runs/latest", "--model", "register") == 254
     assert Path("runs/latest/report.html").exists()
 
@@ -397,7 +397,7 @@ def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first
     ("attribute", "message"),
     [
         ("undeployable", "deploy failed: ZeroDivisionError"),
-        ("deploys_nothing", "deploy gave a NoneType"),
+        ("deploys_nothing", "deploy returned a NoneType"),
         ("exits_at_once", "called sys.exit"),
         ("faulty_server", "s1: FaultyServer.start at 0.000 s: ZeroDivisionError"),
     ],

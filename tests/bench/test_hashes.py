@@ -55,7 +55,7 @@ def test_only_what_is_exact_is_called_so(monkeypatch: pytest.MonkeyPatch) -> Non
     monkeypatch.setattr(sys, "flags", Flags)
     assert again(Test(system="raft", workload="register", seed=1), equal=True) == "replays it exactly"
     own = Test(system="mine:system", workload="register", seed=1, servers=3)
-    assert "exactly if no node depends on the order of a set" in again(own, equal=True)
+    assert "unless a node depends on set iteration order" in again(own, equal=True)
     Flags.hash_randomization = 0
     assert again(own, equal=True) == "replays it exactly"
 

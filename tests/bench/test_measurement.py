@@ -333,4 +333,4 @@ def test_the_verdict_covers_the_data_and_the_shard_master():
     result = run("sharded", faults="none", operations=30)
     strings = sum(each.key != "configuration" for each in result.history)
     assert result.verdicts[0].judged == len(result.history) > strings
-    assert result.record.sentence.startswith(f"{strings} operations on 3 keys linearizable, and so is the shard master")
+    assert result.record.sentence.startswith(f"{strings} operations on 3 keys linearizable, as are ")

@@ -123,7 +123,7 @@ def test_the_command_of_a_test_has_a_time_only_if_it_was_given():
 @pytest.mark.slow
 def test_a_stated_failover_time_lifts_the_bound():
     record = run(made("too_slow", schedule=outage())).record
-    assert any("no other server led within 80 s" in warning for warning in record.warnings)
+    assert any("no new leader appeared within 80 s" in warning for warning in record.warnings)
     assert failing("standby_service:stated", faults="partition").found_by == ("linearizable",)
 
 

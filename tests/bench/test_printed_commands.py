@@ -69,7 +69,7 @@ def test_defaults_that_came_later():
 
 def test_a_changed_file_promises_nothing():
     pasted(RUN)
-    assert "This replays it exactly" in pasted("splitbrain explain")
+    assert "Reproduce:" in pasted("splitbrain explain")
     change("store.py")
     assert "perhaps not exactly, because store.py has changed" in pasted("splitbrain explain")
     assert "store.py has changed" in pasted("splitbrain replay --exact", 254)

@@ -44,4 +44,4 @@ def test_a_repeat_that_differs_is_reported(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.setattr(sys, "numbers", count(), raising=False)
     record = run(Test(system=f"{__name__}:UNSTEADY", seed=1, faults="none", operations=10), tmp_path).record
     assert record.grade == "invalid"
-    assert record.again.startswith("runs it again, but a repeat differed")
+    assert record.again.startswith("runs it again, but a rerun differed")

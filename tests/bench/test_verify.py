@@ -97,7 +97,7 @@ def test_a_failure_is_shown_where_nothing_can_be_kept(tmp_path: Path) -> None:
 
 def test_a_run_that_proves_nothing_is_skipped() -> None:
     late = Fault(unit=0, family="kill", at=19 * 10**9, lasts=10**9)
-    with pytest.raises(SkipTest, match="inert: 1 fault was planned, but it had no effect"):
+    with pytest.raises(SkipTest, match="inconclusive: 1 fault was planned, but it had no effect"):
         verify(system="ping_pong", schedule=[late])
     chosen = verify(system="ping_pong", schedule=[late], time=10**9, requests=[Request("ping", input=1, at=0)])
     assert chosen.record.grade == "inert"  # it is there to fail or not

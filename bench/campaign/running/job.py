@@ -35,7 +35,7 @@ from ...run import Progress, Recording, RunResult, run, store
 from ...worlds.choice import kind_of_test
 from .row import ERROR, NOT_STARTED, Arcs, Repeat, Row
 
-OUT_OF_TIME: Final = "the time of the campaign ran out"
+OUT_OF_TIME: Final = "the campaign ran out of time"
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):
@@ -107,7 +107,7 @@ class _Work:
 
     def finish(self, tell: Callable[[RunResult], None] | None) -> Row:
         job, shrinking, others = self._job, "", list[RunResult]()
-        aftermath = Aftermath("the search for its place and its story", self._has_failed)
+        aftermath = Aftermath("locating and tracing the failure", self._has_failed)
         try:
             with aftermath:
                 result = self._run_and_blame()
@@ -143,7 +143,7 @@ class _Work:
         return searched.result
 
     def _run_unkept(self, test: Test) -> RunResult:
-        return run(test, None, self._progress_of("without a choice of the search"), Budget(*self._job.budget))
+        return run(test, None, self._progress_of("without skipped time or larger sizes"), Budget(*self._job.budget))
 
     def _run_again(self, result: RunResult, wanted: Path) -> RunResult:
         record = result.record
@@ -167,7 +167,7 @@ class _Work:
         return run(
             test,
             directory,
-            self._progress_of("for the logs and the story"),
+            self._progress_of("to record logs and the trace"),
             Budget(*job.budget),
             job.pcap,
             tell=tell,
@@ -223,15 +223,15 @@ def _shrink(job: Job, result: RunResult, seconds_to_keep: float, investigation: 
     from ...shrinking.smallest import keep_smallest  # Most jobs do without it.
 
     if not result.found_by or result.directory is None or result.unwritten:
-        return "the run could not be kept"
+        return "the run could not be saved"
     left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
     if left <= 0:
         return OUT_OF_TIME
     investigation.allowance = Allowance(job.shrink_seconds, left)
     smallest, finished = keep_smallest(result, result.directory, investigation)
     if finished:
-        return "" if smallest is not None else "no changed run failed in the same way"
-    return OUT_OF_TIME if left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short for it"
+        return "" if smallest is not None else "no shrink attempt failed in the same way"
+    return OUT_OF_TIME if left < job.shrink_seconds else f"--shrink-time {job.shrink_seconds:g}s is too short"
 
 
 def without_result(job: Job, grade: str, sentence: str) -> Row:

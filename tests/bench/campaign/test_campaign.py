@@ -222,7 +222,7 @@ def test_the_command_line_overrides_the_file() -> None:
         ('system = "raft"\nzzz = 1', "unknown key 'zzz': the keys are the options of `splitbrain run`"),
         ('system = "raft"\nclients = "many"', "'many' is not a valid integer"),
         ('system = "raft"\nfaults = []', "faults is an empty list: add a value, or remove the key"),
-        ('system = "raft"\nworkload = "bank"', "raft does not serve the workload bank"),
+        ('system = "raft"\nworkload = "bank"', "raft does not support the workload bank"),
         (
             'system = ["etcd", "pysyncobj"]\nfaults = "power"',
             "in a configuration of pysyncobj: faults: power is beyond",

@@ -96,7 +96,7 @@ def test_a_run_is_replayed_and_a_changed_program_is_noticed(capsys: pytest.Captu
     program = echoing("os.urandom(4).hex()")
     given = ("--world", "simulated", "--servers", "1", "--time", "1s", "--faults", "none", "--no-shrink")
     assert command(["run", "maelstrom", "--bin", program, "--seed", "1", *given]) == 1
-    assert "This replays it exactly" in capsys.readouterr().out
+    assert "\nReproduce:" in capsys.readouterr().out
     assert command(["replay", "latest"]) == 1
     assert "Same as recorded" in capsys.readouterr().out
     echoing("body['echo']")
@@ -109,7 +109,7 @@ def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path:
     counter = f"open({str(tmp_path / 'outside')!r}, 'a+b', 0)"
     result = simulated(echoing(f"-(file := {counter}).write(b'x') - file.tell()"), "run", servers=1)
     assert result.grade == "invalid"
-    assert "a repeat differed" in result.record.again
+    assert "a rerun differed" in result.record.again
     operation, call, cause = result.record.warnings[-3:]
     assert operation.startswith("The first operation that differs is number 0")
     assert re.match(r"The first system call that differs is write of n0 .* at [\d.]+ s: it writes other bytes", call)

@@ -128,7 +128,7 @@ def test_a_probe_says_whether_the_leader_changed(team: Project) -> None:
     pause = "probe cluster.toml --before 1s --after {1} --rate 20 " + commands
     code, record = splitbrain(pause.format(roles["follower"], "6s"))
     assert code == 0, record.sentence
-    assert f"no failover before the heal: to test a failover, let the command keep {roles['leader']}" in record.sentence
+    assert f"no failover was tested: to test a failover, make the command keep {roles['leader']}" in record.sentence
     code, record = splitbrain(pause.format(roles["leader"], "6s"))
     assert code == 0, record.sentence
     assert record.tested.failovers >= 1

@@ -116,7 +116,7 @@ def test_a_majority_that_serves_nobody_is_named(name, servers):
     cut = Fault(family="partition", shape="isolate", on="n3", at="500ms", lasts="6s")
     record = simulated(name, schedule=[cut], time="7s", rate=5).record
     assert record.unserved_majority == servers
-    assert any("served nobody" in each for each in (record.sentence, *record.warnings)) == bool(servers)
+    assert any("served no client" in each for each in (record.sentence, *record.warnings)) == bool(servers)
 
 
 def test_a_store_with_a_lone_primary_begins_with_crash_points_and_has_walks():

@@ -68,7 +68,7 @@ def test_a_failure_from_python_replays_on_the_command_line(
     assert command(["replay", str(result.directory)]) == 1
     printed = capsys.readouterr().out
     assert "the event logs are equal" in printed
-    assert "replays it exactly" in printed
+    assert "Reproduce:" in printed
 
 
 @pytest.mark.slow
@@ -180,7 +180,7 @@ def test_a_storm_ends_its_run_at_a_counted_moment_without_a_verdict_on_liveness(
 @pytest.mark.slow
 def test_a_run_with_a_program_that_spins_says_that_it_is_not_exact() -> None:
     record = simulated("spinning").record
-    assert "not exactly, because a program was interrupted by force" in record.again
+    assert "not exactly, because a program had to be preempted" in record.again
     assert any(warning.startswith("n1 ") for warning in record.warnings)
 
 

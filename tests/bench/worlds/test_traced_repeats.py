@@ -181,7 +181,7 @@ def test_a_replay_that_differs_says_where_and_why_and_promises_nothing(tmp_path:
     explained = splitbrain("explain", recorded, "--shrink", cwd=tmp_path)
     assert "NOT the same as recorded" in replayed
     for said in (replayed, explained):
-        assert "replays it exactly" not in said
+        assert "Reproduce:" not in said
         assert re.search(r'first operation that differs is number 0: it was .*"before".*, and now is .*"after!"', said)
     assert re.search(r"first system call that differs is write of n0 .* at [\d.]+ s", replayed)
     assert f"the contents of {outside}" in replayed
