@@ -68,7 +68,9 @@ def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fau
     try:
         text = files.read(path)
     except HistoryError as error:
-        raise UsageError(f"{path}: cannot be read ({error.reason}); name a JSON file with a list of faults") from None
+        raise UsageError(
+            f"{path}: cannot be read ({error.reason}); expected a JSON file with a list of faults"
+        ) from None
     try:
         entries = msgspec.json.decode(text, type=list[dict[str, Any]])
     except msgspec.DecodeError as error:
@@ -100,10 +102,10 @@ def require_sense(
         for wrong in _complaints(fault, nodes, units):
             raise UsageError(f"{where}: fault {position}: {wrong}")
         if fault.in_outage and isinstance(fault.at, Trigger) and fault.at.follows in plain:
-            advice = "give it `outage`, or use the moments `start` and `stop`"
-            raise UsageError(f"{where}: fault {position}: unit {fault.at.follows} is no outage: {advice}")
+            advice = "set its `outage` field, or use the moments `start` and `stop`"
+            raise UsageError(f"{where}: fault {position}: unit {fault.at.follows} is not an outage: {advice}")
     if len(units) != len(faults):
-        raise UsageError(f"{where}: two faults have the same `unit`; number them differently")
+        raise UsageError(f"{where}: two faults have the same `unit`; each must be unique")
 
 
 def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
@@ -125,22 +127,22 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
     if fault.until is not None and fault.until.moment in OF_OUTAGE:
         yield f"a fault cannot end at the moment `{fault.until.moment}`: use `stop`, or `role` for a failover"
     if fault.outage and isinstance(fault.at, Trigger) and fault.at.moment in ("outage", "failover"):
-        yield "outages cannot overlap: let it begin at the `return` of the other, or leave out `outage`"
+        yield "outages cannot overlap: start this one at the other's `return`, or remove `outage`"
     if fault.family == "stall" and not _is_at_stall_point(fault):
         yield (
-            'a stall needs `on` trigger, and `at` the moment `point` with a `type` that begins with "stall: " and no '
-            "`wait`; to have stalls drawn, use --faults stall"
+            'a stall needs "on": "trigger" and an `at` trigger with the moment `point`, a `type` that starts with '
+            '"stall: " and no `wait`; for random stalls, use --faults stall'
         )
     if fault.lasts <= 0:
-        yield '`lasts` must be a positive time, such as "2s"'
+        yield '`lasts` must be a positive duration, such as "2s"'
     if fault.outage and fault.family not in ("partition", "kill", "pause"):
         yield "only a partition, a kill or a pause can be an `outage`"
     if fault.linger and not fault.outage:
-        yield "`linger` is the time after a failover: add `outage`, or leave it out"
+        yield "`linger` only applies to outages: add `outage` or remove `linger`"
     if fault.linger < 0 or fault.timeout < 0:
         yield "`linger` and `timeout` must not be negative"
     if fault.by and fault.by <= fault.begins:
-        yield "`by` must be a time after its beginning, or left out"
+        yield "`by` must be later than the start of the fault, or omitted"
     yield from _shape(fault)
     yield from _amounts(fault)
     if (
@@ -150,7 +152,7 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
     ):
         yield f"a {fault.family} has no `type`"
     if isinstance(fault.at, int) and 1 < fault.at + fault.lasts < SHORTEST:  # A recorded fault may last 1 ns.
-        yield f'lasts is {fault.lasts} ns: give a time with its unit, such as "{fault.lasts}s"'
+        yield f'lasts is {fault.lasts} ns: add a unit, such as "{fault.lasts}s"'
 
 
 def _is_at_stall_point(fault: Fault) -> bool:
@@ -165,15 +167,15 @@ def _amounts(fault: Fault) -> Iterator[str]:
     if (family in RATED or (family in ("links.hold", *REQUESTS) and fault.rate)) and not 0 < fault.rate <= 1:
         yield "`rate` must be above 0 and at most 1"
     if family == "power" and fault.rate not in (0, 1):
-        yield "the `rate` of a power failure is 1, to lose all unsynced data, or is left out"
+        yield "the `rate` of a power failure must be 1 (lose all unsynced data) or omitted"
     if family in SHARES and not 0 < fault.rate < 1:
         yield "`rate` must be above 0 and below 1"
     if fault.delay < 0 or (family in DELAYED and not fault.delay):
-        yield '`delay` must be a positive time, such as "50ms"'
+        yield '`delay` must be a positive duration, such as "50ms"'
     if not 0 <= fault.jitter <= fault.delay:
-        yield "`jitter` must not be negative, nor more than `delay`"
+        yield "`jitter` must be between 0 and `delay`"
     if fault.bandwidth < 0 or (family == "packets.bandwidth" and not fault.bandwidth):
-        yield "`bandwidth` must be a positive number of bytes a second"
+        yield "`bandwidth` must be a positive number of bytes per second"
     for name, having in AMOUNTS.items():
         if getattr(fault, name) and family not in having:
             yield f"a {family} has no `{name}`"
@@ -181,7 +183,7 @@ def _amounts(fault: Fault) -> Iterator[str]:
 
 def _aim(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
     if "trigger" in fault.ends and not isinstance(fault.at, Trigger):
-        yield "`on` is trigger, but `at` is a time; give `at` a moment, or aim at something else"
+        yield "`on` is trigger, but `at` is a time; use a trigger for `at`, or choose a different target"
     for selector in fault.ends:
         if selector not in SELECTORS:
             yield from _names(selector, nodes, units, SELECTORS)
@@ -197,11 +199,11 @@ def _moment(trigger: Trigger, nodes: Collection[str] | None, units: Collection[i
     if trigger.follows is not None and trigger.follows not in units:
         yield f"follows unit {trigger.follows}, which does not exist"
     if trigger.moment in ("start", "stop") and trigger.follows is None:
-        yield f"`{trigger.moment}` needs `follows`, the unit that begins or ends"
+        yield f"`{trigger.moment}` needs `follows`, the ID of the fault that starts or stops"
     if trigger.moment == "caught" and trigger.follows is None:
-        yield "`caught` needs `follows`, the unit of a fault of requests"
+        yield "`caught` needs `follows`, the ID of a requests.delay or requests.loss fault"
     if trigger.moment in OF_OUTAGE and trigger.follows is None:
-        yield f"`{trigger.moment}` needs `follows`, the unit of the outage"
+        yield f"`{trigger.moment}` needs `follows`, the ID of the outage"
 
 
 def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selectors: Collection[str]) -> Iterator[str]:
@@ -220,22 +222,22 @@ def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selec
 def _shape(fault: Fault) -> Iterator[str]:
     if fault.family in REQUESTS:
         if fault.shape not in ("", "requests", "replies"):
-            yield f"the `shape` of {fault.family} is requests or replies, not {fault.shape!r}"
+            yield f"the `shape` of {fault.family} must be requests or replies, not {fault.shape!r}"
     elif len(fault.ends) > 1:
         if not fault.family.startswith(("partition", *ON_LINKS)):
-            yield f"a {fault.family} does not act on links; give `on` one selector, without >"
+            yield f"a {fault.family} does not act on links; `on` must be a single selector, without >"
         if fault.shape:
-            yield "`on` names the links already; leave out `shape`"
+            yield "`on` already selects the links; remove `shape`"
     elif fault.family == "partition":
         if fault.shape not in SHAPES:
             problem = f"no partition shape {fault.shape!r}" if fault.shape else "a partition needs a `shape`"
             yield f"{problem}; use one of {', '.join(SHAPES)}"
     elif fault.family.startswith(ON_LINKS):
         if fault.shape not in MESSAGES:
-            yield f"no messages {fault.shape!r}; use one of {', '.join(filter(None, MESSAGES))}, or leave it out"
+            yield f"unknown message shape {fault.shape!r}; use one of {', '.join(filter(None, MESSAGES))}, or omit it"
     elif fault.family in CLOCKS:
         if fault.shape not in DIRECTIONS:
-            yield f"no direction {fault.shape!r} of a clock; use ahead or behind, or leave out `shape`"
+            yield f"unknown clock direction {fault.shape!r}; use ahead or behind, or omit `shape`"
     elif fault.shape:
         yield f"a {fault.family} has no `shape`"
 
@@ -264,20 +266,20 @@ def _repeated(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict
         return
     if isinstance(entry.get("at"), dict):
         raise UsageError(
-            f"{path}: fault {position}: a fault with a trigger cannot repeat: leave out `times` and `every`, "
-            "and list the fault several times, each with `follows` or `after` in its trigger"
+            f"{path}: fault {position}: a fault with a trigger cannot repeat: remove `times` and `every`, and list "
+            "the fault several times, each with `follows` or `after` in its trigger"
         )
     if not (isinstance(times, int) and isinstance(every, int) and isinstance(entry.get("at"), int)):
-        raise UsageError(f"{path}: fault {position}: `times` must be a whole number, and `every` and `at` times")
+        raise UsageError(f"{path}: fault {position}: `times` must be an integer, and `every` and `at` durations")
     if times < 1 or every < 1 or "unit" in entry:
-        raise UsageError(f"{path}: fault {position}: `times` and `every` must be positive, and `unit` left out")
+        raise UsageError(f"{path}: fault {position}: `times` and `every` must be positive, and `unit` omitted")
     for number in range(times):
         yield {**entry, "at": entry["at"] + number * every}
 
 
 def _require_family(where: str, position: int, family: object) -> None:
     if family not in FAMILIES:
-        raise UsageError(f"{where}: fault {position}: no family {family!r}; use one of {', '.join(FAMILIES)}")
+        raise UsageError(f"{where}: fault {position}: unknown family {family!r}; use one of {', '.join(FAMILIES)}")
 
 
 def _fault(path: Path, position: int, entry: dict[str, Any]) -> Fault:

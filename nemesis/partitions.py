@@ -149,26 +149,22 @@ SHAPES: Mapping[str, Shape] = {
         "between two halves, except for one server that reaches both", bridge, 3, clients=False, aimed=False
     ),
     "isolate": Shape(
-        "between the targets and the other servers; clients still reach all", isolate, 2, clients=False, aimed=True
+        "between the targets and the other servers; clients are unaffected", isolate, 2, clients=False, aimed=True
     ),
     "isolate-fully": Shape(
-        "between the targets and everyone else, including clients", isolate_fully, 1, clients=True, aimed=True
+        "between the targets and all other nodes, including clients", isolate_fully, 1, clients=True, aimed=True
     ),
-    "sides": Shape("between the targets with some clients, and everyone else", sides, 1, clients=True, aimed=True),
+    "sides": Shape("between the targets plus some clients and all other nodes", sides, 1, clients=True, aimed=True),
     "link": Shape("between the targets and one other server", link, 2, clients=False, aimed=True),
-    "deaf": Shape("from the other servers to the targets, in this direction only", deaf, 2, clients=False, aimed=True),
-    "mute": Shape("from the targets to everyone else, in this direction only", mute, 1, clients=True, aimed=True),
+    "deaf": Shape("inbound only: from the other servers to the targets", deaf, 2, clients=False, aimed=True),
+    "mute": Shape("outbound only: from the targets to all other nodes", mute, 1, clients=True, aimed=True),
     "clients": Shape("between the targets and some clients", clients, 1, clients=True, aimed=True),
-    "deaf-clients": Shape(
-        "from the targets to some clients, in this direction only", deaf_clients, 1, clients=True, aimed=True
-    ),
-    "thirds": Shape("between three random parts of the servers", thirds, 2, clients=False, aimed=False),
+    "deaf-clients": Shape("outbound only: from the targets to some clients", deaf_clients, 1, clients=True, aimed=True),
+    "thirds": Shape("between three random groups of servers", thirds, 2, clients=False, aimed=False),
     "with-one": Shape(
-        "between the targets with one more server, and the remaining servers", with_one, 3, clients=False, aimed=True
+        "between the targets plus one other server and the remaining servers", with_one, 3, clients=False, aimed=True
     ),
-    "deaf-fully": Shape(
-        "from everyone else to the targets, in this direction only", deaf_fully, 1, clients=True, aimed=True
-    ),
+    "deaf-fully": Shape("inbound only: from all other nodes to the targets", deaf_fully, 1, clients=True, aimed=True),
 }
 
 

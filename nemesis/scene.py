@@ -59,10 +59,10 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     def __post_init__(self) -> None:
         for name, least in (("writes", 0), ("packets", 1), ("stranded", 0), ("reply_class", 0)):
             if type(given := getattr(self, name)) is not int or given < least:
-                raise UsageError(f"Scene: {name} is {given!r}: give a whole number, at least {least}")
+                raise UsageError(f"Scene: {name} is {given!r}: expected an integer of at least {least}")
         for name, words in _WORDS.items():
             if (given := getattr(self, name)) not in words:
-                raise UsageError(f"Scene: {name} is {given!r}: choose among {', '.join(words)}")
+                raise UsageError(f"Scene: {name} is {given!r}: choose from {', '.join(words)}")
 
 
 def needs_nodes(scene: Scene) -> bool:

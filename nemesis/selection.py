@@ -9,25 +9,26 @@ from splitbrain.systems.system import FaultModel, Share, Tolerance
 from .family import BY_NAME, DISKS, FAMILIES, LOSSY, OF_APPLICATIONS, STOPS, Family
 
 KINDS: Mapping[str, str] = {
-    "partition": "some servers cannot reach others, one way or both",
-    "kill": "servers are killed, and start again",
-    "power": "real servers lose power, and with it their unsynced writes",
-    "pause": "servers stand still, and go on later",
+    "partition": "some servers cannot reach others, in one or both directions",
+    "kill": "servers are killed and restarted",
+    "power": "servers lose power and their unsynced writes (external programs only)",
+    "pause": "servers are paused and later resumed",
     "clock": "clocks drift and jump",
-    "disk": "disks are lost or tear writes; of real servers, files are damaged",
-    "network": "messages are lost, late or doubled; of real servers, packets are lost or late, and connections reset",
+    "disk": "lost disks and torn writes; for external programs, file corruption",
+    "network": "message loss, delay and duplication; for external programs, packet loss, delay and connection resets",
 }
 """The names that most users choose from. The last three stand for those of several families that suit the system."""
 
 PATTERNS: Mapping[str, str] = {
-    "moving": "one partition follows another without a pause, or one server changes sides",
-    "leaders": "each new leader is killed, paused or cut off soon after its election",
-    "replies": "operations are executed, but their answers are lost, late or reordered",
-    "late": "messages are held back until after a restart or a change of leader",
-    "kinds": "messages of a few classes, even rare ones, are held back, delayed, duplicated or lost",
-    "late-answers": "a leader is paused until another one leads, and then receives the answers that were on their way",
+    "moving": "rolling partition: partitions follow each other with no gap, or one server switches sides",
+    "leaders": "each new leader is killed, paused or isolated soon after its election",
+    "replies": "operations execute, but their responses are lost, delayed or reordered",
+    "late": "delay past failover: messages are held back until after a restart or leader change",
+    "kinds": "per-type message faults: a few message types, even rare ones, are held, delayed, duplicated or lost",
+    "late-answers": "a leader is paused until it is replaced, then receives the responses that were in flight",
     "between-writes": "servers are killed between two writes of a handler, rare handlers first (simulated only)",
-    "away": "after the heal, leaders and then other servers are stopped, and clients must still be served",
+    "away": "availability check: after fault injection, clients must be served while leaders, then other servers, "
+    "are down",
 }
 """Faults of several families put together."""
 
@@ -170,9 +171,9 @@ _OF_PACKETS = ("packets.loss", "packets.delay", "packets.reset")
 """The faults of packets that both the simulator and network namespaces have."""
 
 _PROMISES: Mapping[str, str] = {
-    "away": "the promise of `liveness` with `away` or `crash`, which nodes and simulated services make within their "
-    "fault model only",
-    "patient-clients": "the promise of `liveness` with `retries`, which a system makes within its fault model only",
+    "away": "a guarantee that needs `liveness` with `away` or `crash`, and applies only to Python nodes and "
+    "simulated services within their fault model",
+    "patient-clients": "a guarantee that needs `liveness` with `retries`, and applies only within the fault model",
 }
 
 
@@ -199,21 +200,20 @@ def _impossible(asked: Sequence[str], model: FaultModel) -> Iterator[str]:
     """The refusals of faults that cannot be injected, whatever the system promises."""
     if model.reliable and (lossy := [name for name in LOSSY if name in asked]):
         yield (
-            f"{', '.join(lossy)}: the system's connections lose and double nothing, as with TCP; "
-            "use partition, messages.delay or messages.hold"
+            f"{', '.join(lossy)}: the system's connections are reliable, like TCP, and never lose or duplicate "
+            "messages; use partition, messages.delay or messages.hold"
         )
     if not (model.application and model.traced) and (own := [name for name in OF_APPLICATIONS if name in asked]):
-        yield f"{', '.join(own)}: this is for applications with --world simulated: leave it out"
+        yield f"{', '.join(own)}: only supported for applications with --mode simulated"
     if "idle" in asked:
-        yield "idle is not drawn: write it into a plan, or let `run --until-failure` use it"
+        yield "idle cannot be injected at random: add it to a fault schedule, or use `run --until-failure`"
     if "stall" in asked and not model.traced:
-        yield "stall is for servers and programs with --world simulated: leave it out here"
+        yield "stall is only supported for external programs with --mode simulated"
     if "upgrade" in asked:
-        yield "upgrade needs two versions: leave it out here, and give --upgrade OLD:NEW"
+        yield "upgrade needs two versions: pass --upgrade OLD:NEW instead"
     if not model.holds and (holding := [name for name in ("late-answers", "links.hold") if name in asked]):
         yield (
-            f"{', '.join(holding)}: this network cannot hold data: "
-            "use --world local with --network namespaces or proxies"
+            f"{', '.join(holding)}: this network cannot hold data: use --mode real with --network namespaces or proxies"
         )
 
 
@@ -225,17 +225,17 @@ def _unpromised(
         yield f"{', '.join(torn)} is not in this system's `Tolerance`: use power, which tears simulated writes too"
     for name, promise in _PROMISES.items():
         if name in asked and (beyond_tolerance or name not in within):
-            yield f"{name} tests {promise}: leave it out"
+            yield f"{name} tests {promise}: remove it"
     if "leaders" in asked and "leaders" not in within:
         yield (
-            "leaders needs to know which server leads: give a service `leads=`, and nodes a `role` and "
-            "`FaultModel(leaders=True)`; or use partition,kill,pause"
+            "leaders needs to know which server leads: pass `leads=` for a service, or define `role` and "
+            "`FaultModel(leaders=True)` for nodes; otherwise use partition,kill,pause"
         )
     if beyond := [name for name in asked if name not in within]:
         allow = "add `power=1` to the system's `Tolerance`, " if "power" in beyond and model.foreign else ""
         yield (
-            f"{', '.join(beyond)} is beyond the system's fault model, which allows "
-            f"{', '.join(within) or 'none'}; {allow}use one of these, or --beyond-tolerance to judge safety only"
+            f"{', '.join(beyond)} is beyond the system's fault model, which allows {', '.join(within) or 'none'}; "
+            f"{allow}use one of these, or --beyond-tolerance to check safety only"
         )
 
 

@@ -14,7 +14,7 @@ from splitbrain.histories.operation import Value
 from .node import ClientNode, Message, Node
 
 _SCALARS = frozenset((int, float, bool, type(None), str, bytes))
-_ALLOWED = "int, float, bool, None, str, bytes, tuples of these, and further messages"
+_ALLOWED = "int, float, bool, None, str, bytes, tuples of these, and other messages"
 _LARGEST = 1 << 63
 _VALUE = ("Value", Value)
 
@@ -51,9 +51,9 @@ def check_message(message: type[Message]) -> None:
     try:
         hints = _hints(message)
     except (NameError, TypeError) as error:
-        raise ContractError(f"{message.__qualname__}: its annotations cannot be read: {error}") from error
+        raise ContractError(f"{message.__qualname__}: cannot read its annotations: {error}") from error
     if not message.__struct_config__.frozen:
-        raise ContractError(f"{message.__qualname__} is not frozen: a change by one node would be seen by another")
+        raise ContractError(f"{message.__qualname__} is not frozen, so one node could modify another node's copy")
     _sound.add(message)  # before its fields, which may be messages of the same class
     try:
         for name in message.__struct_fields__:
@@ -73,7 +73,7 @@ def check_value(value: object, what: str) -> None:
         for item in value:  # type: ignore[attr-defined]
             check_value(item, what)
     elif kind not in _SCALARS and not isinstance(value, Message):
-        raise ContractError(f"{what} is a {kind.__qualname__}; allowed are {_ALLOWED}")
+        raise ContractError(f"{what} is a {kind.__qualname__}; allowed types: {_ALLOWED}")
 
 
 class Codec:
@@ -105,7 +105,7 @@ class Codec:
         try:
             envelope = msgspec.msgpack.decode(data, type=_Envelope)
         except msgspec.MsgspecError as error:
-            raise ContractError(f"something was sent that is no message: {error}") from None
+            raise ContractError(f"the object that was sent is not a message: {error}") from None
         try:
             return envelope.path, self._decoders[envelope.tag](envelope.payload)
         except KeyError:
@@ -132,11 +132,13 @@ def _require_plain(node: type[Node], name: str) -> None:
     method = getattr(node, name)
     if inspect.iscoroutinefunction(method) or inspect.isasyncgenfunction(method):
         raise ContractError(
-            f"{node.__qualname__}.{name} is async: write `def`, and go on in later handlers; "
-            "splitbrain.service tests services that use asyncio"
+            f"{node.__qualname__}.{name} is async: use a plain `def` and continue in a later handler, or use "
+            "splitbrain.service to test asyncio code"
         )
     if inspect.isgeneratorfunction(method):
-        raise ContractError(f"{node.__qualname__}.{name} yields: a handler runs to its end, and goes on in later ones")
+        raise ContractError(
+            f"{node.__qualname__}.{name} yields: a handler must run to completion, so continue in a later handler"
+        )
 
 
 def _is_invoke(node: type[Node], name: str) -> bool:
@@ -150,7 +152,7 @@ def _message_taken(node: type[Node], name: str) -> type[Message]:
     except TypeError:
         raise ContractError(f"{where} is not a method: names that begin with on_ are handlers") from None
     except NameError as error:
-        raise ContractError(f"{where}: its annotations cannot be read: {error}") from None
+        raise ContractError(f"{where}: cannot read its annotations: {error}") from None
     if len(parameters) != 4:
         raise ContractError(f"{where} must take (self, ctx, src, msg): names that begin with on_ are handlers")
     message = parameters[3].annotation
@@ -162,7 +164,7 @@ def _message_taken(node: type[Node], name: str) -> type[Message]:
     if not _is_message(message):
         raise ContractError(f"{where}: annotate its last parameter with the message class that it takes")
     if name != f"on_{message.__name__}":
-        raise ContractError(f"{where} takes a {message.__name__}: call it on_{message.__name__}")
+        raise ContractError(f"{where} takes a {message.__name__}: rename it to on_{message.__name__}")
     return message
 
 
@@ -227,7 +229,7 @@ def _decode_labelled(payload: msgspec.Raw) -> Message:
     except (KeyError, TypeError, ValueError, RecursionError) as error:
         raise msgspec.DecodeError(f"{type(error).__name__}: {error}") from None
     if not isinstance(message, Message):
-        raise msgspec.DecodeError("it is no message")
+        raise msgspec.DecodeError("not a message")
     return message
 
 
@@ -247,6 +249,6 @@ def _check_annotation(annotation: object, where: str) -> None:
         arguments = tuple(type(value) for value in get_args(annotation))
     else:
         shown = getattr(annotation, "__qualname__", None) if origin is None else None
-        raise ContractError(f"{where} is a {shown or annotation}; allowed are {_ALLOWED}")
+        raise ContractError(f"{where} is a {shown or annotation}; allowed types: {_ALLOWED}")
     for argument in arguments:
         _check_annotation(argument, where)

@@ -107,13 +107,13 @@ def deploy(servers: int, bug: str | None) -> Deployment:
 
 system = System(
     name="maelstrom",
-    summary="a program of yours that speaks Maelstrom's protocol (--bin)",
+    summary="your own program, speaking the Maelstrom protocol (--bin)",
     deploy=deploy,
     fault_model=FaultModel(
         groups={"server": Tolerance(cut=True)},
         liveness=None,
-        note="links between nodes fail, those to clients and services do not; nodes are not stopped, unless the "
-        "system is called maelstrom_restarts",
+        note="links between nodes may fail, but links to clients and services are reliable; to kill and pause nodes, "
+        "use maelstrom_restarts",
         swarm=("partition",),
         shapes={"with-one": 2, "random-halves": 1, "isolate": 1, "majorities-ring": 1},
         interval=10 * SECOND,
@@ -133,6 +133,6 @@ restarting = replace(
         system.fault_model,
         groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True)},
         swarm=("partition", "kill", "pause"),
-        note="any number of nodes may be killed or paused; the files in their working directories stay",
+        note="any number of nodes may be killed or paused; files in their working directories survive",
     ),
 )

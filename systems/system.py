@@ -192,14 +192,18 @@ class FaultModel:
         """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""
         groups: Any = self.groups
         if not isinstance(groups, Mapping) or not all(isinstance(each, Tolerance) for each in groups.values()):
-            raise UsageError("`groups` of a fault model are tolerances by name, as in {'server': Tolerance(kill=1)}")
+            raise UsageError(
+                "FaultModel.groups must map group names to tolerances, as in {'server': Tolerance(kill=1)}"
+            )
         for name in ("liveness", "interval", "repair", "failover"):
             if isinstance(given := getattr(self, name), str | timedelta):
                 object.__setattr__(self, name, length_of(name, given))
         if self.liveness is not None and (type(self.liveness) is not int or self.liveness < _SHORTEST):
-            raise UsageError(f'liveness is {self.liveness!r}: give a time with its unit, such as "5s", or None')
+            raise UsageError(f'liveness is {self.liveness!r}: expected a duration with a unit, such as "5s", or None')
         if self.failover not in (None, 0) and (type(self.failover) is not int or self.failover < _SHORTEST):
-            raise UsageError(f'failover is {self.failover!r}: give a time such as "30s", 0 for never, or None')
+            raise UsageError(
+                f'failover is {self.failover!r}: expected a duration such as "30s", 0 for no failover, or None'
+            )
 
     def tolerance(self, group: str) -> Tolerance:
         """The tolerance of a group. The servers of a group that is not named may only be cut off."""
@@ -287,7 +291,7 @@ class Deployment:
     def __post_init__(self) -> None:
         """Raises UsageError for servers without names."""
         if not isinstance(self.servers, Mapping):
-            raise mistaken("`servers` of a deployment are constructors by name, as in {'s1': Server}", self.servers)
+            raise mistaken("Deployment.servers must map names to constructors, as in {'s1': Server}", self.servers)
 
 
 @dataclass(frozen=True)
@@ -385,13 +389,13 @@ class System:
         given: Any = self.workloads
         workloads = (given,) if isinstance(given, str) else tuple(given) if isinstance(given, Iterable) else (given,)
         if not all(isinstance(each, str) for each in workloads):
-            raise mistaken("`workloads` are names, such as 'register', or 'my_module:workload' for one of yours", given)
+            raise mistaken("`workloads` must be names, such as 'register', or 'my_module:workload' for your own", given)
         object.__setattr__(self, "workloads", workloads)
         if not isinstance(self.fault_model, FaultModel):
-            raise mistaken("the `fault_model` of a system is a splitbrain.FaultModel", self.fault_model)
+            raise mistaken("System.fault_model must be a splitbrain.FaultModel", self.fault_model)
         for monitor in self.monitors:
             if not all(hasattr(monitor, name) for name in ("name", "initial", "events", "observe")):
-                raise mistaken("a monitor has `name`, `initial`, `events` and `observe`", monitor)
+                raise mistaken("a monitor must have `name`, `initial`, `events` and `observe`", monitor)
 
     def level(self, options: Mapping[str, str]) -> str:
         """The isolation level that the system promises with these options. Raises UsageError if it names none."""

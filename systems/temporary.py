@@ -28,7 +28,7 @@ class TemporaryDirectory:
                 self._lock: int | None = _lock(self.path, shared=False)
             (self.path / MARKER).touch()
         except OSError as error:
-            raise RunDirectoryError(f"{error.filename or root()}: cannot be made: {error.strerror}") from None
+            raise RunDirectoryError(f"{error.filename or root()}: cannot be created: {error.strerror}") from None
 
     def close(self) -> None:
         """Remove it. Raises WorldError if it was not usable to the end: then its servers have failed without fault."""
@@ -36,8 +36,8 @@ class TemporaryDirectory:
         self.remove()
         if damage:
             raise WorldError(
-                f"the run was not judged, because its temporary directory {self.path} {damage}: "
-                "run it again, with TMPDIR set to another directory if need be"
+                f"the run was not checked, because its temporary directory {self.path} {damage}: rerun it, with a "
+                "different TMPDIR if necessary"
             )
 
     def remove(self) -> None:
@@ -52,7 +52,7 @@ class TemporaryDirectory:
             with (self.path / MARKER).open("r+b", buffering=0) as marker:
                 marker.write(b"\n")  # needs a new block
         except FileNotFoundError:
-            return "was removed or emptied meanwhile"
+            return "was removed or emptied during the run"
         except OSError as error:
             return f"cannot be written ({error.strerror})"
         return ""
@@ -71,9 +71,9 @@ def root() -> Path:
     try:
         path.mkdir(mode=0o700, exist_ok=True)
         if path.is_symlink() or path.stat().st_uid != user:
-            raise RunDirectoryError(f"{path}: belongs to somebody else: set TMPDIR to another directory")
+            raise RunDirectoryError(f"{path}: belongs to another user: set TMPDIR to a different directory")
     except OSError as error:
-        raise RunDirectoryError(f"{path}: cannot be made: {error.strerror}") from None
+        raise RunDirectoryError(f"{path}: cannot be created: {error.strerror}") from None
     return path
 
 

@@ -121,40 +121,40 @@ CAUSAL: Planted = {
             StandingClock,
             Bug(
                 "standing-clock",
-                "Lamport's clock does not advance when a message is received, so a later event can have a smaller "
-                "stamp (Lamport 1978: rule IR2 left out).",
+                "The Lamport clock does not advance when a message is received, so a later event can have a smaller "
+                "timestamp (Lamport 1978: rule IR2).",
             ),
         ),
         (
             TakesOver,
             Bug(
                 "takes-over",
-                "A vector is replaced by the one received instead of joined with it, so its other entries are "
-                "forgotten (Mattern 1989: the supremum; a classic mistake).",
+                "A received vector clock replaces the local one instead of being merged with it, so entries are lost "
+                "(Mattern 1989: the supremum; a classic mistake).",
             ),
         ),
         (
             DeliversAtOnce,
             Bug(
                 "delivers-at-once",
-                "Posts are delivered as they arrive, so a reply can come before its question (Birman, Schiper & "
-                "Stephenson 1991: the delay rule left out).",
+                "Posts are delivered on arrival, so a reply can precede the post it refers to (Birman, Schiper & "
+                "Stephenson 1991: the delay rule).",
             ),
         ),
         (
             SenderOnly,
             Bug(
                 "sender-only",
-                "Posts wait for earlier ones of their sender only: that is FIFO order, not causal order (Birman, "
-                "Schiper & Stephenson 1991, section 5.1: half of the delay rule).",
+                "A post waits only for earlier posts from the same sender, which gives FIFO order instead of causal "
+                "order (Birman, Schiper & Stephenson 1991, section 5.1: half of the delay rule).",
             ),
         ),
         (
             Unsynced,
             Bug(
                 "unsynced",
-                "A post is sent before it is on disk: after a crash its number is given to another one (ids that do "
-                "not survive a restart; NATS 2.12.1 by Jepsen: acknowledged before fsync).",
+                "A post is sent before it is on disk, so its sequence number is reused after a crash (NATS 2.12.1, "
+                "found by Jepsen: acknowledged before fsync).",
             ),
         ),
     )
@@ -168,24 +168,24 @@ CRISTIAN: Planted = {
             WholeRoundTrip,
             Bug(
                 "whole-round-trip",
-                "The whole round trip is added to the server's time instead of half: wrong by more than the bound "
-                "(a classic mistake; Cristian 1989, section 3).",
+                "The client adds the full round-trip time to the server's time instead of half, so its error exceeds "
+                "the bound (a classic mistake; Cristian 1989, section 3).",
             ),
         ),
         (
             AnyAnswer,
             Bug(
                 "any-answer",
-                "A late answer is taken for one to the last question, so that the round trip seems short (RFC 5905: "
-                "why NTP compares the origin timestamp).",
+                "A late response is matched to the latest request, so the round-trip time is underestimated (RFC "
+                "5905: why NTP compares the origin timestamp).",
             ),
         ),
         (
             ForgetsDrift,
             Bug(
                 "forgets-drift",
-                "The bound on the error does not grow between two samples (YugaByte DB and CockroachDB by Jepsen: "
-                "clocks trusted beyond their bound).",
+                "The error bound does not grow between samples (YugaByte DB and CockroachDB, found by Jepsen: clocks "
+                "trusted beyond their bound).",
             ),
         ),
     )
@@ -199,23 +199,23 @@ BERKELEY: Planted = {
             AppliesTwice,
             Bug(
                 "applies-twice",
-                "A correction that arrives twice is applied twice (a relative change is not idempotent: the classic "
-                "mistake of at-least-once delivery).",
+                "A duplicated correction is applied twice (relative changes are not idempotent under at-least-once "
+                "delivery).",
             ),
         ),
         (
             AveragesAll,
             Bug(
                 "averages-all",
-                "A clock that is far off is averaged with the others, and drags them along (Gusella & Zatti 1989: the "
-                "fault-tolerant average left out).",
+                "An outlier is included in the average and skews the other clocks (Gusella & Zatti 1989: the "
+                "fault-tolerant average).",
             ),
         ),
         (
             FullTrip,
             Bug(
                 "full-trip",
-                "The whole round trip is added to the reading of another clock instead of half (a classic mistake; "
+                "The full round-trip time is added to a remote clock reading instead of half (a classic mistake; "
                 "Gusella & Zatti 1989, section III).",
             ),
         ),
@@ -223,8 +223,8 @@ BERKELEY: Planted = {
             LateReadings,
             Bug(
                 "late-readings",
-                "A reading that comes late is taken for one of the present round, before a clock was corrected (RFC "
-                "5905: why answers name their request).",
+                "A late reading, taken before the clock was corrected, is counted in the current round (RFC 5905: "
+                "why responses identify their request).",
             ),
         ),
     )

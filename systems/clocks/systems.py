@@ -77,12 +77,12 @@ def _survives(groups: Sequence[str], note: str, drift: float, jump: int = 0) -> 
 
 causal_broadcast = System(
     name="causal_broadcast",
-    summary="causal broadcast by vector clocks, and Lamport's clock (Lamport 1978; Birman, Schiper & Stephenson 1991)",
+    summary="causal broadcast with vector clocks and Lamport clocks (Lamport 1978; Birman, Schiper & Stephenson 1991)",
     deploy=_deploy_causal,
     fault_model=_survives(
         ("process",),
-        "processes may be killed and paused, all at once too, but no disk must be lost; while one is down its own "
-        "clients are not answered",
+        "any number of processes may be killed or paused, but disks must survive; while a process is down, its "
+        "clients get no response",
         drift=0.2,
         jump=SECOND,
     ),
@@ -95,13 +95,13 @@ causal_broadcast = System(
 _right = Tolerance(kill=1, pause=1, cut=True)
 cristian = System(
     name="cristian",
-    summary="clocks that drift, set by asking a time server (Cristian 1989)",
+    summary="synchronization of drifting clocks with a time server (Cristian 1989)",
     deploy=_deploy_cristian,
     fault_model=FaultModel(
         groups={"time-server": _right, "node": Tolerance(kill=everyone, pause=everyone, cut=True, drift=DRIFT)},
         liveness=3 * SECOND,
         failover=SECOND,
-        note="clocks of nodes run fast or slow by one percent at most, and never step; the time server's is right",
+        note="node clocks drift by at most 1% and never jump; the time server's clock is accurate",
     ),
     workloads=("time",),
     servers=3,
@@ -110,11 +110,11 @@ cristian = System(
 
 berkeley = System(
     name="berkeley",
-    summary="clocks that are kept together though none is right (Gusella & Zatti 1989)",
+    summary="clock synchronization without a reference clock (Gusella & Zatti 1989)",
     deploy=_deploy_berkeley,
     fault_model=_survives(
         ("master", "member"),
-        "clocks run fast or slow by one percent at most, and never step; one of five is far off from the beginning",
+        "clocks drift by at most 1% and never jump; one clock in five starts with a large offset",
         drift=DRIFT,
     ),
     workloads=("time_together",),

@@ -221,45 +221,46 @@ LWW = dict(
         bug(
             "arrival-order",
             Nodes(ArrivalOrder),
-            "The write that arrives last wins, so servers end with different values (Dynamo, section 4.4: no "
-            "versions).",
+            "The last write to arrive wins, so replicas diverge (Dynamo, section 4.4: no versions).",
         ),
         bug(
             "no-tie-break",
             Nodes(NoTieBreak),
-            "Two writes with equal counts: each server keeps the one that it had first, for ever (Cassandra 2.0 by "
+            "Ties between equal timestamps are not broken, so replicas diverge permanently (Cassandra 2.0, found by "
             "Jepsen: equal timestamps).",
         ),
         bug(
             "no-repair",
             Nodes(NoRepair),
-            "Writes that a partition drops never arrive, because there is neither hinted hand-off nor anti-entropy "
+            "There is no hinted handoff or anti-entropy, so writes dropped by a partition are never replicated "
             "(Dynamo, sections 4.6 and 4.7).",
         ),
         bug(
             "hints-alone",
             Nodes(HintsAlone),
-            "Hints are lost with the memory, and nothing else brings the value (Dynamo, section 4.7).",
+            "Hints are kept only in memory, so after a restart their writes are never replicated (Dynamo, section "
+            "4.7).",
         ),
         bug(
             "one-way",
             Nodes(OneWay),
-            "Anti-entropy goes one way, so the last server never gets the values of the others (Demers 1987).",
+            "Anti-entropy runs in one direction only, so the last server never receives the other servers' values "
+            "(Demers 1987).",
         ),
         bug(
             "no-tombstones",
             Nodes(NoTombstones),
-            "Deleted values come back from a server that had missed the delete (Demers 1987: death certificates).",
+            "A server that missed a delete resurrects the deleted value (Demers 1987: death certificates).",
         ),
         bug(
             "restarts-counting",
             Nodes(RestartsCounting),
-            "After a restart new writes lose against old ones (Lamport 1978: clocks must not go back).",
+            "After a restart, new writes lose to older ones (Lamport 1978: clocks must not go back).",
         ),
         bug(
             "one-hint",
             Nodes(OneHint),
-            "Only the newest hint is kept: other keys stay as old as they were (Dynamo, section 4.6).",
+            "Only the newest hint is kept, so other keys stay stale (Dynamo, section 4.6).",
         ),
     )
 )
@@ -273,32 +274,31 @@ CAUSAL = dict(
         bug(
             "repairs-out-of-order",
             Nodes(RepairsOutOfOrder),
-            "Anti-entropy shows the newest value before those that it depends on (Bayou, SOSP 1997: the prefix "
-            "property).",
+            "Anti-entropy exposes the newest value before its dependencies (Bayou, SOSP 1997: the prefix property).",
         ),
         bug(
             "nearest-dependencies",
             Nodes(NearestDependencies),
-            "Clients depend on the value that they read and not on its past, which a newer value elsewhere does not "
-            "bring (COPS, section 4.1.2, taken further than it goes).",
+            "Clients track the value they read but not its transitive dependencies, which a newer value on another "
+            "server may lack (a misapplication of COPS, section 4.1.2).",
         ),
         bug(
             "never-at-once",
             Nodes(NeverAtOnce),
-            "Two values that each wait for the other are never shown: servers do not converge (found in this store "
-            "itself).",
+            "Two values that wait for each other never become visible, so replicas do not converge (a past bug in "
+            "this store).",
         ),
         bug(
             "answers-anybody",
             Nodes(AnswersAnybody),
-            "A server answers clients whose past it does not know, so they miss their own writes at other servers "
-            "(Terry et al., PDIS 1994: read your writes).",
+            "A server responds before it has seen the client's dependencies, so clients miss their own writes (Terry "
+            "et al., PDIS 1994: read your writes).",
         ),
         bug(
             "forgets-reads",
             Nodes(CausalStore, ForgetsReads),
-            "A client does not carry the versions that it has read, so its next read is older, and its next write "
-            "depends on too little (Terry et al., PDIS 1994: monotonic reads, writes follow reads).",
+            "A client does not track the versions it has read, so later reads go back in time and later writes lack "
+            "dependencies (Terry et al., PDIS 1994: monotonic reads, writes follow reads).",
         ),
     )
 )
@@ -307,18 +307,17 @@ SIBLINGS = dict(
         bug(
             "drops-siblings",
             Nodes(DropsSiblings),
-            "Values written at the same time replace each other (Riak by Jepsen: allow_mult off).",
+            "Concurrent writes overwrite each other (Riak, found by Jepsen: allow_mult off).",
         ),
         bug(
             "vector-first",
             Nodes(VectorFirst),
-            "A received version counts as known before its value is stored (Preguiça et al. 2010).",
+            "A received version is marked as seen before its value is stored (Preguiça et al. 2010).",
         ),
         bug(
             "reuses-dots",
             Nodes(ReusesDots),
-            "After a restart new values get the dots of old ones, and are not passed on (Riak: ids of actors that "
-            "were reused).",
+            "After a restart, new values reuse the dots of old ones and are not replicated (Riak: reused actor IDs).",
         ),
     )
 )
@@ -332,18 +331,20 @@ READ_COMMITTED = dict(
         bug(
             "first-write",
             Nodes(ReadCommitted, FirstWrite),
-            "A key written twice keeps the first value: others read an intermediate one (Adya 2000: G1b).",
+            "A key that is written twice keeps the first value, so other transactions read an intermediate state "
+            "(Adya 2000: G1b).",
         ),
         bug(
             "stamp-each-write",
             Nodes(StampEach, Transactions),
-            "Two transactions replace each other's writes, one on each key (dirty write, G0: HAT, section 5.1.1).",
+            "Two transactions overwrite each other, each winning on a different key (dirty write, G0: HAT, section "
+            "5.1.1).",
         ),
         bug(
             "no-tie-break",
             Nodes(NoTransactionTieBreak, Transactions),
-            "Two commits with equal counts: each server keeps the one that it had first, for ever (HAT, section 5.1.1: "
-            "unique timestamps).",
+            "Ties between commits with equal timestamps are not broken, so replicas diverge permanently (HAT, "
+            "section 5.1.1: unique timestamps).",
         ),
     )
 )

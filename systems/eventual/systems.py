@@ -19,8 +19,8 @@ FAULTS = FaultModel(
     groups={"server": Tolerance(kill=everyone, pause=everyone, drift=0.2, jump=10 * SECOND)},
     liveness=3 * SECOND,
     failover=0,
-    note="servers may be killed and paused, all at once too; no disk may be lost, because an acknowledged write is "
-    "on one disk only",
+    note="any number of servers may be killed or paused; disks must survive, because an acknowledged write may be on "
+    "only one disk",
 )
 
 
@@ -68,7 +68,7 @@ def _system(
 
 lww = _system(
     "lww",
-    "store in which the last writer wins (Dynamo)",
+    "last-writer-wins store (Dynamo)",
     Nodes(LastWriter),
     bugs.LWW,
     "eventual",
@@ -76,7 +76,7 @@ lww = _system(
 )
 siblings = _system(
     "siblings",
-    "store that keeps concurrent values (Dynamo)",
+    "store that keeps concurrent values as siblings (Dynamo)",
     Nodes(SiblingStore),
     bugs.SIBLINGS,
     "broadcast",
@@ -94,7 +94,7 @@ causal = _system(
 read_committed = replace(
     _system(
         "read_committed",
-        "transactions that are always available (HAT)",
+        "highly available transactions (HAT)",
         Nodes(ReadCommitted, Transactions),
         bugs.READ_COMMITTED,
         "read_committed",

@@ -107,56 +107,56 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(server=NoTable),
             Bug(
                 "no-table",
-                "Every request that arrives is carried out, so repetitions take effect again (UW dslabs lab 1, "
-                "at-least-once in place of exactly-once).",
+                "Requests are not deduplicated, so retries take effect again (UW dslabs lab 1: at-least-once instead "
+                "of exactly-once).",
             ),
         ),
         (
             Nodes(server=RepeatsOnly),
             Bug(
                 "only-the-newest",
-                "A request is compared with the newest one for equality, not order: a copy that arrives after its "
-                "successor takes effect again (UW dslabs lab 1, reordered duplicates).",
+                "Only the latest sequence number counts as a duplicate, so a delayed copy of an older request takes "
+                "effect again (UW dslabs lab 1, reordered duplicates).",
             ),
         ),
         (
             Nodes(server=SmallTable),
             Bug(
                 "small-table",
-                "The table holds the two clients that asked last: the reply of a third is forgotten too early, and its "
-                "repetition takes effect again (RIFL, SOSP 2015, section 4.3: when may a completion record go?).",
+                "The duplicate table holds only the two most recent clients, so a third client's retry takes effect "
+                "again (RIFL, SOSP 2015, section 4.3: garbage collection of completion records).",
             ),
         ),
         (
             Nodes(server=VolatileTable),
             Bug(
                 "volatile-table",
-                "The data are on disk, the duplicate table is not, so a request from before a restart is executed "
-                "again after it (RIFL, SOSP 2015, section 3: the record must be as durable as the effect).",
+                "The duplicate table is not persisted with the data, so a retry is executed again after a restart "
+                "(RIFL, SOSP 2015, section 3: the record must be as durable as the effect).",
             ),
         ),
         (
             Nodes(server=AnswersUnlogged),
             Bug(
                 "answers-unlogged",
-                "Answers do not wait for the disk, so acknowledged writes are lost when the server is killed (Redis "
-                "with appendfsync everysec).",
+                "The server responds before syncing, so a kill loses acknowledged writes (Redis with appendfsync "
+                "everysec).",
             ),
         ),
         (
             Nodes(server=TwoWrites),
             Bug(
                 "two-writes",
-                "Value and reply are stored one after the other: killed in between, the server keeps the effect and "
-                "forgets that it had it (the classic mistake that write-ahead logs are for).",
+                "The value and the reply are not stored atomically, so after a kill between the two writes a retry "
+                "takes effect again (the classic reason for write-ahead logs).",
             ),
         ),
         (
             Nodes(client=AnyReply),
             Bug(
                 "any-reply",
-                "The client takes any reply for the answer to its present request: a late or doubled one answers the "
-                "next (UW dslabs lab 1, unmatched sequence numbers).",
+                "The client does not match replies to requests, so a late or duplicated reply completes the next "
+                "request (UW dslabs lab 1, unmatched sequence numbers).",
             ),
         ),
     )

@@ -28,7 +28,7 @@ class InOrder:
         for client, number in table.items():
             if number < state.get(client, -1):
                 return Broken(
-                    f"request {number} of {client} was carried out after request {state[client]}", "out-of-order"
+                    f"request {number} of {client} was executed after request {state[client]}", "out-of-order"
                 )
         return table
 

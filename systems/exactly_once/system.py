@@ -21,15 +21,14 @@ def deploy(servers: int, bug: str | None) -> Deployment:
 
 system = System(
     name="exactly_once",
-    summary="key-value store on one server that carries out every request exactly once (UW dslabs, lab 1)",
+    summary="single-server key-value store with exactly-once semantics (UW dslabs, lab 1)",
     deploy=deploy,
     fault_model=FaultModel(
         groups={"server": Tolerance(kill=1, pause=1, cut=True, drift=0.2)},
         liveness=2 * SECOND,
         retries=True,
         failover=0,
-        note="the server may be killed and paused as often as you like, but its disk must not be lost, and while it is "
-        "down nobody is answered",
+        note="the server may be killed or paused, but its disk must survive; the store is unavailable while it is down",
     ),
     workloads=("kv", "register"),
     servers=1,

@@ -177,34 +177,38 @@ BROADCAST = dict(
         bug(
             "no-resend",
             NoResend,
-            "A value is passed on once, so it is lost if a partition drops the message (Gossip Glomers 3c).",
+            "A value is forwarded only once, so it is lost if a partition drops the message (Gossip Glomers 3c).",
         ),
-        bug("one-way", OneWay, "Values from neighbours are not passed on: distant servers never hear of them (3b)."),
-        bug("acknowledges-unsynced", AcknowledgesUnsynced, "A value is acknowledged before it is on disk, and lost."),
-        bug("any-acknowledgement", AnyAcknowledgement, "One neighbour's acknowledgement is taken for everybody's."),
-        bug("echoes", Echoes, "A value that comes again is kept again (3b: messages that go in circles)."),
+        bug("one-way", OneWay, "Values from neighbors are not forwarded, so distant servers miss them (3b)."),
+        bug(
+            "acknowledges-unsynced",
+            AcknowledgesUnsynced,
+            "A value is acknowledged before it is synced, so a kill loses it.",
+        ),
+        bug("any-acknowledgement", AnyAcknowledgement, "One neighbor's acknowledgment counts for all neighbors."),
+        bug("echoes", Echoes, "A value that arrives twice is stored twice (3b: forwarding loops)."),
     )
 )
 COUNTERS = dict(
     (
-        bug("merges-by-sum", MergesBySum, "Counts are added where the greater one counts: merging twice counts twice."),
-        bug("one-total", OneTotal, "Ups and downs share a number, and a lower one loses against an older, higher one."),
-        bug("counts-repetitions", CountsRepetitions, "An addition that is asked for again is counted again."),
-        bug("forgets-its-own", ForgetsItsOwn, "An old count of one's own, told by others, replaces the newer one."),
+        bug("merges-by-sum", MergesBySum, "Merging takes the sum instead of the maximum, so it is not idempotent."),
+        bug("one-total", OneTotal, "Increments and decrements share one total, so merging discards decrements."),
+        bug("counts-repetitions", CountsRepetitions, "A retried addition is counted again."),
+        bug("forgets-its-own", ForgetsItsOwn, "Gossip overwrites a server's own count with an older one."),
     )
 )
 IDS = dict(
     (
-        bug("no-epoch", NoEpoch, "After a restart the count begins anew, and ids come again (Gossip Glomers 2)."),
-        bug("by-clock", ByClock, "Two servers, or one within a millisecond, give out the same time."),
-        bug("by-chance", ByChance, "A random number is too small to be unique: the birthday paradox."),
+        bug("no-epoch", NoEpoch, "The counter resets after a restart, so IDs are reused (Gossip Glomers 2)."),
+        bug("by-clock", ByClock, "IDs are timestamps, which collide across servers or within a millisecond."),
+        bug("by-chance", ByChance, "Random IDs are too short to be unique (the birthday paradox)."),
     )
 )
 KAFKA = dict(
     (
-        bug("own-offsets", OwnOffsets, "Every server numbers messages itself: two messages at one offset (5b)."),
-        bug("reuses-offsets", ReusesOffsets, "A message is answered before it is on disk: its offset comes again."),
+        bug("own-offsets", OwnOffsets, "Each server assigns its own offsets, so two messages share one (5b)."),
+        bug("reuses-offsets", ReusesOffsets, "A send is acknowledged before it is synced, so its offset is reused."),
         bug("commits-back", CommitsBack, "A late commit moves the committed offset back (5a)."),
-        bug("sends-twice", SendsTwice, "A repeated send appends the message again, at another offset."),
+        bug("sends-twice", SendsTwice, "A retried send appends the message again at a different offset."),
     )
 )

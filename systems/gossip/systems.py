@@ -26,8 +26,8 @@ FAULTS = FaultModel(
     groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True, drift=0.2)},
     liveness=3 * SECOND,
     failover=0,
-    note="servers may be killed and paused, all at once too, but no disk must be lost; while a server is down its own "
-    "clients are not answered",
+    note="any number of servers may be killed or paused, but disks must survive; while a server is down, its clients "
+    "get no response",
 )
 
 
@@ -101,9 +101,7 @@ def _system(
     )
 
 
-broadcast = _system(
-    "broadcast", "values that reach every server, over a tree", _deploy_broadcast, "broadcast", bugs.BROADCAST, 5
-)
-counters = _system("counters", "a counter that merges (PN-counter)", _deploy_counters, "counter", bugs.COUNTERS, 3)
-unique_ids = _system("unique_ids", "ids that are given out once", _deploy_ids, "unique_ids", bugs.IDS, 3)
-kafka = _system("kafka", "logs with offsets, divided among servers", _deploy_kafka, "kafka", bugs.KAFKA, 2)
+broadcast = _system("broadcast", "reliable broadcast over a tree", _deploy_broadcast, "broadcast", bugs.BROADCAST, 5)
+counters = _system("counters", "CRDT counter (PN-counter)", _deploy_counters, "counter", bugs.COUNTERS, 3)
+unique_ids = _system("unique_ids", "unique ID generator", _deploy_ids, "unique_ids", bugs.IDS, 3)
+kafka = _system("kafka", "Kafka-style logs, partitioned across servers", _deploy_kafka, "kafka", bugs.KAFKA, 2)

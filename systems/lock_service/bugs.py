@@ -65,47 +65,47 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(resource=NoFence),
             Bug(
                 "no-fence",
-                "The resource takes writes without looking at tokens: a holder whose lease ran out while its messages "
-                "were slow overwrites the next one's count (Kleppmann 2016; HBase's lost regions).",
+                "The resource ignores fencing tokens, so a delayed write from an expired lease overwrites the next "
+                "holder's count (Kleppmann 2016; HBase's lost regions).",
             ),
         ),
         (
             Nodes(resource=FencesWritesOnly),
             Bug(
                 "fences-writes-only",
-                "Only writers' tokens are remembered: the old holder writes after the new one has read, and before it "
-                "writes (a fence without a read barrier).",
+                "The resource records tokens only on writes, so the old holder can write between the new holder's "
+                "read and write (a fence without a read barrier).",
             ),
         ),
         (
             Nodes(resource=ForgetsTokens),
             Bug(
                 "forgets-tokens",
-                "The greatest token is kept in memory: after a restart of the resource an old holder is believed "
-                "again (a fence that is not as durable as what it guards).",
+                "The highest token is not persisted, so the resource accepts an old holder again after a restart (a "
+                "fence must be as durable as the data it guards).",
             ),
         ),
         (
             Nodes(client=TakesMaybeForYes),
             Bug(
                 "maybe-is-mine",
-                "A claim whose outcome is unknown counts as taken: two clients hold the lock with the same token (MIT "
-                "6.5840 lab 2, ErrMaybe in the lock).",
+                "An acquire with an unknown outcome is treated as successful, so two clients hold the lock with the "
+                "same token (MIT 6.5840 lab 2, ErrMaybe in the lock).",
             ),
         ),
         (
             Nodes(client=NeverExpires),
             Bug(
                 "never-expires",
-                "Claims do not run out: a holder that is gone keeps everybody out for ever.",
+                "Leases never expire, so a failed holder blocks all other clients forever.",
             ),
         ),
         (
             Nodes(locks=VolatileVersions),
             Bug(
                 "tokens-go-back",
-                "The lock server counts versions from 1 after a restart: new tokens are smaller than old ones, and the "
-                "resource refuses every holder (fencing tokens must never go back).",
+                "The lock server restarts its versions from 1, so new tokens are smaller than old ones and the "
+                "resource rejects every holder (fencing tokens must be monotonic).",
             ),
         ),
     )

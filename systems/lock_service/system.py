@@ -25,7 +25,7 @@ def deploy(servers: int, bug: str | None) -> Deployment:
 
 system = System(
     name="lock_service",
-    summary="locks with leases and fencing tokens on a versioned store, and the resource that they guard",
+    summary="lock service with leases and fencing tokens, plus the resource it guards",
     deploy=deploy,
     fault_model=FaultModel(
         groups={
@@ -35,8 +35,8 @@ system = System(
         liveness=5 * SECOND,
         retries=True,
         failover=SECOND,
-        note="both servers may be killed and paused as often as you like, but their disks must not be lost; a holder "
-        "whose lease runs out loses its turn, never the count",
+        note="both servers may be killed or paused, but their disks must survive; an expired lease costs its holder "
+        "the lock, but never corrupts the counter",
     ),
     workloads=("increment",),
     servers=2,

@@ -98,55 +98,53 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(worker=CountsTwice),
             Bug(
                 "counts-twice",
-                "A piece of map output that arrives twice is counted twice (MIT 6.5840 lab 1: a handler that is not "
-                "idempotent meets a repeated message).",
+                "Duplicated map output is counted twice (MIT 6.5840 lab 1: a non-idempotent handler).",
             ),
         ),
         (
             Nodes(coordinator=BusyForEver),
             Bug(
                 "busy-for-ever",
-                "A worker that was given a task counts as busy until the coordinator hears of it: one that crashed, or "
-                "whose answer was lost, never gets another task (MIT 6.5840 lab 1, crash test).",
+                "A worker stays marked as busy until it reports back, so it gets no more tasks after a crash or a "
+                "lost response (MIT 6.5840 lab 1, crash test).",
             ),
         ),
         (
             Nodes(coordinator=AddsOutputs, worker=HalfOutputs),
             Bug(
                 "half-outputs",
-                "Reduce output is published in parts: a job may end with the first of them, and one that is done again "
-                "counts twice (Dean & Ghemawat 2004, section 3.3: atomic renames).",
+                "Reduce output is not published atomically, so a job can end with partial output or count a "
+                "re-executed part twice (Dean & Ghemawat 2004, section 3.3: atomic renames).",
             ),
         ),
         (
             Nodes(coordinator=AddsOutputs),
             Bug(
                 "late-output",
-                "The output of a worker that was slow is added to that of the one which took its place (MIT 6.5840 lab "
-                "1, late workers).",
+                "A straggler's output is added to its replacement's output (MIT 6.5840 lab 1, late workers).",
             ),
         ),
         (
             Nodes(worker=EmptyForLost),
             Bug(
                 "empty-for-lost",
-                "A restarted worker answers for map output that it has lost with nothing, instead of saying so: its "
-                "words are missing (Dean & Ghemawat 2004, section 3.3: completed map tasks are executed again).",
+                "A restarted worker returns empty map output instead of reporting it lost, so words are missing "
+                "(Dean & Ghemawat 2004, section 3.3: completed map tasks are executed again).",
             ),
         ),
         (
             Nodes(coordinator=ReducesEarly),
             Bug(
                 "reduces-early",
-                "Reducing begins when all map tasks were given out, before all are done: words are missing (MIT 6.5840 "
-                "lab 1, early exit).",
+                "The reduce phase starts once all map tasks are assigned rather than finished, so words are missing "
+                "(MIT 6.5840 lab 1, early exit).",
             ),
         ),
         (
             Nodes(worker=AnyPiece),
             Bug(
                 "any-piece",
-                "A piece that comes late, for the task before, is taken for one of the present task: words of another "
+                "Late map output for the previous task is used in the current one, mixing in words from another "
                 "bucket or job.",
             ),
         ),

@@ -37,7 +37,7 @@ system = System(
         },
         liveness=5 * SECOND,
         failover=SECOND,
-        note="workers may be killed and paused, all at once too; the coordinator must not fail, as in the paper",
+        note="any number of workers may be killed or paused; as in the paper, the coordinator must not fail",
     ),
     workloads=("mapreduce",),
     servers=4,

@@ -93,10 +93,10 @@ PLANTED: Final[Mapping[str, tuple[type[Server] | type[Client], Bug]]] = {
         ("reads-latest", ReadsLatest, "Reads ignore the snapshot, so they are fractured or not repeatable."),
         ("keeps-snapshot", KeepsSnapshot, "A client reuses an old snapshot, so reads are stale."),
         ("ignores-own-writes", IgnoresOwnWrites, "Reads miss the buffered writes of their own transaction."),
-        ("forgets-commits", ForgetsCommits, "A repeated commit is applied twice, or is reported as aborted."),
+        ("forgets-commits", ForgetsCommits, "A retried commit is applied twice or reported as aborted."),
         ("answers-unsynced", AnswersUnsynced, "Commits do not wait for the disk, so a kill loses them."),
         ("guards-rows-only", GuardsRowsOnly, "A commit ignores inserts into a range that it scanned: write skew."),
         ("scans-new-rows", ScansNewRows, "A scan finds rows that are newer than its snapshot: phantoms."),
-        ("deletes-all-versions", DeletesAllVersions, "A delete takes a row out of older snapshots too."),
+        ("deletes-all-versions", DeletesAllVersions, "A delete also removes the row from older snapshots."),
     )
 }

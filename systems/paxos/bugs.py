@@ -196,143 +196,144 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=ForgetsPromise),
             Bug(
                 "promise-in-memory",
-                "An acceptor forgets its promise when it restarts, and votes in a ballot that it has promised away "
-                "(UW dslabs, lab 3, on nodes that restart: the volatile acceptor).",
+                "An acceptor does not persist its promise, so after a restart it votes in a lower ballot (UW dslabs, "
+                "lab 3, with restarts: the volatile acceptor).",
             ),
         ),
         (
             partial(Server, replica=LazyDisk),
             Bug(
                 "lazy-disk",
-                "An acceptor says that it has voted before the vote is on its disk: after a crash a chosen value is "
-                "gone (NATS 2.12.1 by Jepsen: acknowledged before fsync).",
+                "An acceptor responds before its vote is synced, so a crash can lose a chosen value (NATS 2.12.1, "
+                "found by Jepsen: acknowledged before fsync).",
             ),
         ),
         (
             partial(Server, replica=AcceptsAnything),
             Bug(
                 "accepts-anything",
-                "An acceptor votes for whatever it is asked to, below its promise too: a leader that was replaced "
-                "goes on choosing (a classic mistake in MIT 6.824, lab 3).",
+                "An acceptor votes in ballots below its promise, so a deposed leader still gets values chosen (a "
+                "classic mistake in MIT 6.824, lab 3).",
             ),
         ),
         (
             partial(Server, replica=IgnoresVotes),
             Bug(
                 "ignores-votes",
-                "A new leader proposes its own commands where others may have been chosen already (UW dslabs, lab 3: "
-                "the quorum checks with staged leader changes).",
+                "A new leader ignores earlier votes and proposes its own commands in slots that may already be "
+                "chosen (UW dslabs, lab 3: the quorum checks with staged leader changes).",
             ),
         ),
         (
             partial(Server, replica=FirstVote),
             Bug(
                 "first-vote",
-                "A new leader takes the first vote that it hears of instead of the one in the highest ballot (a "
-                "classic mistake in MIT 6.824, lab 3).",
+                "A new leader adopts the first reported vote instead of the vote with the highest ballot (a classic "
+                "mistake in MIT 6.824, lab 3).",
             ),
         ),
         (
             partial(Server, replica=HastyHoles),
             Bug(
                 "hasty-holes",
-                "A new leader takes a slot for a hole unless everybody who promised has voted in it, and overwrites "
-                "a chosen value (UW dslabs, lab 3: logs with holes).",
+                "A new leader treats a slot as a hole unless its whole quorum voted in it, and overwrites a chosen "
+                "value (UW dslabs, lab 3: logs with holes).",
             ),
         ),
         (
             partial(Server, replica=CountsTwice),
             Bug(
                 "counts-twice",
-                "A leader counts answers, not acceptors: a vote that is repeated makes a majority (a classic mistake "
-                "in MIT 6.824, lab 3, on networks that duplicate).",
+                "A leader counts responses instead of distinct acceptors, so a duplicated vote can complete a "
+                "majority (a classic mistake in MIT 6.824, lab 3).",
             ),
         ),
         (
             partial(Server, replica=SmallQuorum),
             Bug(
                 "small-quorum",
-                "A leader takes a value for chosen with one vote less than a majority, so two quorums need not meet "
-                "(a classic mistake in MIT 6.824, lab 3: counting oneself twice).",
+                "The quorum is one vote short of a majority, so two quorums need not intersect (a classic mistake in "
+                "MIT 6.824, lab 3: counting oneself twice).",
             ),
         ),
         (
             partial(Server, replica=CountsOldPromises),
             Bug(
                 "counts-old-promises",
-                "A candidate counts a late promise that was given for an earlier ballot: a continuation that does not "
-                "check its ballot again (a classic mistake in MIT 6.824, there with Raft's terms).",
+                "A candidate counts a late promise from an earlier ballot (a classic mistake with Raft terms in MIT "
+                "6.824).",
             ),
         ),
         (
             partial(Server, replica=LearnsFromAnyVote),
             Bug(
                 "learns-from-any-vote",
-                "A replica takes its vote for the chosen value, though the leader that says so has proposed "
-                "something else since (as Raft's commit index beyond the matching prefix).",
+                "A replica treats its vote from an older ballot as chosen, although the leader has since proposed a "
+                "different value (like a Raft commit index beyond the matching prefix).",
             ),
         ),
         (
             partial(Server, replica=ReusesBallots),
             Bug(
                 "reuses-ballots",
-                "A replica that restarts campaigns with a ballot that it has used before, and proposes two values in "
-                "it (message numbers that start again with their process).",
+                "A restarted replica reuses a ballot and proposes a second value in it (sequence numbers that reset "
+                "on restart).",
             ),
         ),
         (
             partial(Server, replica=LeadsTwice),
             Bug(
                 "leads-twice",
-                "A leader that gave up since nobody listened leads again in the same ballot, by the promises of then, "
-                "and proposes other commands in it (found in this very system by random crashes).",
+                "A leader that stepped down resumes the same ballot with its old promises and proposes different "
+                "commands (a past bug in this store, found by random crashes).",
             ),
         ),
         (
             partial(Server, replica=ClearsEarly),
             Bug(
                 "clears-early",
-                "The log is compacted when a majority has executed it, so a replica that lags behind can no longer "
-                "learn the chosen values (UW dslabs, lab 3: garbage collection).",
+                "The log is compacted once a majority has executed it, so a lagging replica can no longer learn the "
+                "chosen values (UW dslabs, lab 3: garbage collection).",
             ),
         ),
         (
             partial(Server, replica=ClearsUnsaved),
             Bug(
                 "clears-unsaved",
-                "The log is compacted when everybody has executed it, but their states are not on the disks: after "
-                "a restart both are gone (garbage collection, then a crash).",
+                "The log is compacted before the replicas have persisted their state, so a restart loses both "
+                "(garbage collection followed by a crash).",
             ),
         ),
         (
             partial(Server, replica=RestoresAnything),
             Bug(
                 "restores-anything",
-                "A replica takes over a late snapshot over newer state, and loses the commands that it had executed "
-                "since (a handler that is not idempotent; MIT 6.5840, CondInstallSnapshot).",
+                "A replica installs a stale snapshot over newer state and loses executed commands (MIT 6.5840, "
+                "CondInstallSnapshot).",
             ),
         ),
         (
             ReadsLocally,
             Bug(
                 "reads-locally",
-                "The leader answers reads from its own state: one that was replaced and does not know it answers with "
-                "old values (etcd 0.4.1 and Consul by Jepsen).",
+                "The leader serves reads from local state, so a deposed leader returns stale values (etcd 0.4.1 and "
+                "Consul, found by Jepsen).",
             ),
         ),
         (
             partial(ProposesDuplicates, store=ForgetsDuplicates),
             Bug(
                 "no-dedup",
-                "A request that arrives twice takes effect twice (MongoDB 4.2.6 by Jepsen: retried writes).",
+                "Requests are not deduplicated, so a retry takes effect twice (MongoDB 4.2.6, found by Jepsen: "
+                "retried writes).",
             ),
         ),
         (
             partial(Server, store=SnapshotWithoutDuplicates),
             Bug(
                 "snapshot-without-duplicates",
-                "Snapshots leave out the duplicate table: after a restart a repeated command takes effect again (MIT "
-                "6.5840, lab 4C: snapshots must hold the duplicate table).",
+                "Snapshots omit the duplicate table, so a retry takes effect again after a restart (MIT 6.5840, lab "
+                "4C).",
             ),
         ),
         (

@@ -89,7 +89,7 @@ class BallotsUnique:
             if state.users.setdefault(ballot, user) != user:
                 return Broken(f"{node_id} uses {shown(ballot)}, which it used before its last restart", "ballot-reused")
         if replica.leading and ballot in state.given_up:
-            return Broken(f"{node_id} leads again in {shown(ballot)}, after it had given up", "ballot-resumed")
+            return Broken(f"{node_id} leads again in {shown(ballot)} after stepping down", "ballot-resumed")
         if leads_in is not None and (not replica.leading or leads_in != ballot):
             state.given_up.add(state.leaders.pop(node_id))
         if replica.leading:

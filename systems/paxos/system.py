@@ -57,7 +57,7 @@ def spare_disk(disks: Mapping[str, Disk], name: str) -> bool:
 
 system = System(
     name="paxos",
-    summary="key-value store on a log agreed by Paxos (Lamport; MIT 6.824 and UW dslabs, lab 3)",
+    summary="key-value store replicated with Multi-Paxos (Lamport; MIT 6.824 and UW dslabs, lab 3)",
     deploy=deploy,
     fault_model=FaultModel(
         groups={
@@ -75,9 +75,9 @@ system = System(
         liveness=5 * SECOND,
         retries=True,
         failover=SECOND,
-        note="any number of servers may be down or unreachable, and fewer than half may stop for good; one disk at a "
-        "time may be lost while all the others are there, and a server that has lost its disk counts as "
-        "stopped; nobody is served without a majority",
+        note="any number of servers may be down or unreachable, and a minority may fail permanently; one disk at a "
+        "time may be lost while all other servers are up, and its server counts as failed; availability "
+        "requires a majority",
         spare=spare,
         spare_disk=spare_disk,
         excerpt=disk_of,

@@ -27,9 +27,9 @@ class PreviousPing(Server):
 
 ANY_PONG = Bug(
     name="any-pong",
-    breaks="a late or repeated answer is taken for the answer to the next ping, since answers are not matched",
+    breaks="Responses are not matched to requests, so a late or duplicated response completes the next ping.",
 )
 PREVIOUS_PING = Bug(
     name="previous-ping",
-    breaks="a server answers with the number of the previous ping, because it keeps state between requests",
+    breaks="A server keeps state between requests and responds with the previous ping's number.",
 )

@@ -19,7 +19,7 @@ def deploy(servers: int, bug: str | None = None) -> Deployment:
 
 system = System(
     name="ping_pong",
-    summary="clients send numbers to servers, which send them back",
+    summary="echo service: servers return the numbers that clients send",
     deploy=deploy,
     fault_model=FaultModel(
         groups={"server": Tolerance(kill=1, pause=1, drift=0.2)},

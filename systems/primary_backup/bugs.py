@@ -148,96 +148,96 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(server=AnswersFirst),
             Bug(
                 "no-backup-ack",
-                "The primary answers without waiting for its backup: one that was replaced without knowing it goes on "
-                "answering, and what it alone knew is lost (split brain; UW dslabs lab 2, multiple failures).",
+                "The primary responds without waiting for its backup, so a deposed primary keeps serving and its "
+                "writes are lost (split brain; UW dslabs lab 2, multiple failures).",
             ),
         ),
         (
             Nodes(server=ReadsAlone),
             Bug(
                 "reads-alone",
-                "The primary answers reads without asking its backup: one that was replaced without knowing it answers "
-                "with old values (MIT 6.824 lab 2, partitioned old primary does not complete gets).",
+                "The primary serves reads without consulting its backup, so a deposed primary returns stale values "
+                "(MIT 6.824 lab 2, partitioned old primary does not complete gets).",
             ),
         ),
         (
             Nodes(server=BackupReads, client=SpreadsReads),
             Bug(
                 "backup-reads",
-                "The backup answers reads too: one that was dropped and does not know it, or is still waiting for the "
-                "state, answers with old values (MIT 6.824 lab 2, only the primary may answer).",
+                "The backup also serves reads, so it returns stale values after its removal or before the state "
+                "transfer (MIT 6.824 lab 2, only the primary may respond).",
             ),
         ),
         (
             Nodes(view_service=AdvancesUnacknowledged),
             Bug(
                 "no-view-ack",
-                "The view service advances without acknowledgement: a backup takes over that the primary has never "
-                "heard of, with no state, while the primary goes on alone (UW dslabs lab 2, wait for the primary).",
+                "The view service advances without the primary's acknowledgment, so an empty backup takes over while "
+                "the old primary keeps serving (UW dslabs lab 2, wait for the primary).",
             ),
         ),
         (
             Nodes(view_service=PromotesIdle),
             Bug(
                 "uninitialised-promoted",
-                "A server without the state becomes primary when the members of the view are silent: everything is "
-                "lost (MIT 6.824 lab 2, an uninitialised server cannot become primary).",
+                "An uninitialized server is promoted when the view's members stop responding, so all data is lost "
+                "(MIT 6.824 lab 2, an uninitialized server cannot become primary).",
             ),
         ),
         (
             Nodes(server=NoDuplicateTable),
             Bug(
                 "no-dedup",
-                "Repeated requests are carried out again: lost answers and duplicated messages make one operation "
-                "take effect twice (UW dslabs lab 1, at most once).",
+                "Requests are not deduplicated, so a retry or a duplicated message takes effect twice (UW dslabs lab "
+                "1, at most once).",
             ),
         ),
         (
             Nodes(server=ForgetfulTransfer),
             Bug(
                 "transfer-forgets-duplicates",
-                "The state transfer leaves out the duplicate table: a request that is repeated after a backup took "
-                "over takes effect twice (MIT 6.824 lab 2, at most once across a failure).",
+                "State transfer omits the duplicate table, so a retry takes effect again after a failover (MIT 6.824 "
+                "lab 2, at most once across a failure).",
             ),
         ),
         (
             Nodes(server=RepeatedTransfer),
             Bug(
                 "transfer-repeated",
-                "A state transfer that arrives twice is loaded twice, so the backup loses the writes that it had "
-                "accepted since, and they are gone once it is promoted (a handler that is not idempotent).",
+                "A duplicated state transfer is applied again, so the backup drops newer writes, which are lost when "
+                "it is promoted (a non-idempotent handler).",
             ),
         ),
         (
             Nodes(server=EarlyRepetition),
             Bug(
                 "early-repetition",
-                "A repeated request is answered before the backup has accepted the first copy: the answer may be lost "
-                "with the primary (the duplicate table as a way around replication).",
+                "The primary acknowledges a retry before the backup has accepted the original request, so a failover "
+                "can lose it (the duplicate table bypasses replication).",
             ),
         ),
         (
             Nodes(server=FollowsAnyView),
             Bug(
                 "accepts-old-view",
-                "A promoted backup still accepts forwards of the old primary, so two primaries answer at once (MIT "
-                "6.824 lab 2, delayed requests to an old primary).",
+                "A promoted backup still accepts requests forwarded by the old primary, so two primaries serve at "
+                "once (MIT 6.824 lab 2, delayed requests to an old primary).",
             ),
         ),
         (
             Nodes(server=FollowsInAnyOrder),
             Bug(
                 "any-order",
-                "The backup follows forwards in the order in which they arrive, so an overtaken write is lost when "
-                "the backup is promoted (UW dslabs lab 2, forwards in reverse order).",
+                "The backup applies forwarded requests in arrival order, so a reordered write is lost when it is "
+                "promoted (UW dslabs lab 2, forwards in reverse order).",
             ),
         ),
         (
             Nodes(server=SameAfterRestart),
             Bug(
                 "restart-unnoticed",
-                "A restarted server passes for its former self: its place is kept, its state is gone "
-                "(MIT 6.824 lab 2, a restarted primary is treated as dead).",
+                "A restart goes undetected, so the server keeps its role although its state is gone (MIT 6.824 lab "
+                "2, a restarted primary is treated as dead).",
             ),
         ),
     )

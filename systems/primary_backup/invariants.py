@@ -66,7 +66,7 @@ class Views:
         """What is wrong with the new view, None if it keeps the rules."""
         view = before.view
         if now.number != view.number + 1:
-            return "but views are numbered one by one"
+            return "but view numbers must be consecutive"
         if view.number == 0:
             return None
         if not before.acknowledged:
@@ -77,7 +77,7 @@ class Views:
             return None
         if now.primary != view.backup:
             return "whose members do not include the new primary"
-        return None if before.synced else "whose backup had not said that it has the state"
+        return None if before.synced else "whose backup had not confirmed the state transfer"
 
 
 class OnePrimary:

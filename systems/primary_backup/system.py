@@ -88,8 +88,8 @@ system = System(
         },
         liveness=5 * SECOND,
         failover=SECOND,
-        note="servers keep nothing on disk: once every server that held the state has been killed it is gone, and the "
-        "system never serves again; the view service must not fail",
+        note="state is kept only in memory, so killing every server that holds it makes the store permanently "
+        "unavailable; the view service must not fail",
         spare=spare,
         excerpt=excerpt,
         leaders=True,

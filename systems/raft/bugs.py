@@ -263,87 +263,85 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=ForgetsVote),
             Bug(
                 "vote-in-memory",
-                "A server forgets its vote when it restarts, and votes in the same term again (MIT 6.5840, lab 3C; "
-                "Redis-Raft by Jepsen: split brain and lost updates).",
+                "A server does not persist its vote, so after a restart it votes again in the same term (MIT 6.5840, "
+                "lab 3C; Redis-Raft, found by Jepsen: split brain and lost updates).",
             ),
         ),
         (
             partial(Server, replica=ForgetsTerm),
             Bug(
                 "term-in-memory",
-                "A server forgets its term when it restarts, and follows and votes in terms that are over (MIT 6.5840, "
-                "lab 3C: state that was not persisted).",
+                "A server does not persist its term, so after a restart it follows leaders and votes in old terms "
+                "(MIT 6.5840, lab 3C).",
             ),
         ),
         (
             partial(Server, replica=VotesTwice),
             Bug(
                 "votes-twice",
-                "A server votes for every candidate that asks it, in the same term too (a classic mistake in MIT "
-                "6.5840, lab 3A).",
+                "A server votes for several candidates in the same term (a classic mistake in MIT 6.5840, lab 3A).",
             ),
         ),
         (
             partial(Server, replica=VotesForAnyone),
             Bug(
                 "votes-for-anyone",
-                "A server votes without comparing logs: a leader without committed entries is elected (a classic "
-                "mistake in MIT 6.5840, lab 3B: the election restriction).",
+                "A server votes without comparing logs, so a candidate that lacks committed entries can be elected "
+                "(a classic mistake in MIT 6.5840, lab 3B: the election restriction).",
             ),
         ),
         (
             partial(Server, replica=CountsOldVotes),
             Bug(
                 "counts-old-votes",
-                "A candidate counts votes that it was given in an earlier term: a continuation that does not check "
-                "its term again (MIT's guide for students of Raft: term confusion).",
+                "A candidate counts votes from an earlier term, so a term can have two leaders (MIT's Students' "
+                "Guide to Raft: term confusion).",
             ),
         ),
         (
             partial(Server, replica=StaysLeader),
             Bug(
                 "stays-leader",
-                "A leader that is told of a later term goes on leading in it (a classic mistake in MIT 6.5840, lab "
-                "3A: a term is taken over without becoming a follower).",
+                "A leader adopts a higher term without stepping down (a classic mistake in MIT 6.5840, lab 3A).",
             ),
         ),
         (
             partial(Server, replica=LazyDisk),
             Bug(
                 "lazy-log",
-                "A server says that it has appended entries before they are on its disk: after a crash committed ones "
-                "are gone (NATS 2.12.1 by Jepsen: acknowledged before fsync).",
+                "A server acknowledges entries before they are synced, so a crash can lose committed entries (NATS "
+                "2.12.1, found by Jepsen: acknowledged before fsync).",
             ),
         ),
         (
             partial(ReadsThroughLog, replica=CommitsOldTerms),
             Bug(
                 "commits-old-terms",
-                "A leader commits an entry of an earlier term because a majority has it; another may still be elected "
-                "without it (figure 8 of the paper; MIT 6.5840, lab 3C).",
+                "A leader commits an entry from an earlier term by counting replicas, although a server without it "
+                "can still be elected (figure 8 of the paper; MIT 6.5840, lab 3C).",
             ),
         ),
         (
             partial(Server, replica=CommitsUnmatched),
             Bug(
                 "commits-unmatched",
-                "A follower commits as far as its leader has, in the part of its log that the leader has not compared "
-                "(MIT's guide for students of Raft: the index of the last new entry).",
+                "A follower advances its commit index beyond the prefix that is known to match the leader's log "
+                "(MIT's Students' Guide to Raft: the index of the last new entry).",
             ),
         ),
         (
             partial(Server, replica=TruncatesOnAppend),
             Bug(
                 "truncates-on-append",
-                "A message that comes late cuts off entries that were appended, and answered, after it was sent (MIT's "
-                "guide for students of Raft; Maelstrom's own Raft in Python).",
+                "A delayed AppendEntries truncates newer entries that were already acknowledged (MIT's Students' "
+                "Guide to Raft; Maelstrom's own Raft in Python).",
             ),
         ),
         (
             partial(Server, replica=AppliesEarly),
             Bug(
                 "applies-early",
-                "A leader applies entries that are not committed, and answers clients (Elasticsearch 1.1.0 by Jepsen: "
+                "A leader applies uncommitted entries and responds to clients (Elasticsearch 1.1.0, found by Jepsen: "
                 "acknowledged before it was replicated).",
             ),
         ),
@@ -351,7 +349,7 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=SmallQuorum),
             Bug(
                 "small-quorum",
-                "A leader commits, and confirms reads, with one server less than a majority (a classic mistake in MIT "
+                "The quorum for commits and reads is one server short of a majority (a classic mistake in MIT "
                 "6.5840, lab 3B: counting oneself twice).",
             ),
         ),
@@ -359,32 +357,32 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=RestoresAnything),
             Bug(
                 "restores-anything",
-                "A server takes over a late snapshot over newer state, and loses entries that it has said to have "
-                "(MIT 6.5840, lab 3D: CondInstallSnapshot).",
+                "A server installs a stale snapshot over newer state and loses acknowledged entries (MIT 6.5840, lab "
+                "3D: CondInstallSnapshot).",
             ),
         ),
         (
             partial(Server, store=SnapshotWithoutDuplicates),
             Bug(
                 "snapshot-without-duplicates",
-                "Snapshots leave out the duplicate table: after a restart a repeated command takes effect again "
-                "(MIT 6.5840, lab 4C: snapshots must hold what detects duplicates).",
+                "Snapshots omit the duplicate table, so a retry takes effect again after a restart (MIT 6.5840, lab "
+                "4C).",
             ),
         ),
         (
             partial(Server, replica=OverlappingChanges),
             Bug(
                 "overlapping-changes",
-                "Members are changed while the last change is not committed: two majorities without a member in "
-                "common decide (RethinkDB 2.2.3 by Jepsen: reconfiguration).",
+                "A membership change starts before the previous one is committed, which allows two disjoint "
+                "majorities (RethinkDB 2.2.3, found by Jepsen: reconfiguration).",
             ),
         ),
         (
             partial(Server, replica=ChangesTooSoon),
             Bug(
                 "changes-too-soon",
-                "A new leader changes the members before an entry of its own term is committed: an earlier leader's "
-                "change may be in force, too (Ongaro, 2015: the bug in single-server membership changes).",
+                "A new leader changes the membership before committing an entry in its term, so the change can "
+                "overlap an earlier leader's (Ongaro, 2015: the bug in single-server membership changes).",
             ),
         ),
         (
@@ -399,47 +397,48 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             ReadsLocally,
             Bug(
                 "reads-locally",
-                "The leader answers reads from its own state: one that was replaced and does not know it answers with "
-                "old values (etcd 0.4.1 and Consul by Jepsen).",
+                "The leader serves reads from local state, so a deposed leader returns stale values (etcd 0.4.1 and "
+                "Consul, found by Jepsen).",
             ),
         ),
         (
             partial(Server, replica=ReadsTooSoon),
             Bug(
                 "reads-too-soon",
-                "A new leader serves reads before it knows what its predecessors had committed (Ongaro's thesis, "
-                "section 6.4: the entry at the beginning of a term).",
+                "A new leader serves reads before it knows which entries are committed (Ongaro's thesis, section "
+                "6.4: the no-op at the start of a term).",
             ),
         ),
         (
             ReadsByLease,
             Bug(
                 "reads-by-lease",
-                "The leader answers reads from its own state for as long after it was last answered as it takes for "
-                "others to elect another (YugaByte DB 1.1.9 by Jepsen: leases; Ongaro's thesis, section 6.4.1).",
+                "The leader serves local reads under a lease as long as the election timeout, which other servers do "
+                "not honor (YugaByte DB 1.1.9, found by Jepsen: leases; Ongaro's thesis, section 6.4.1).",
             ),
         ),
         (
             partial(Forwarder, replica=ReusesContext),
             Bug(
                 "reuses-read-context",
-                "A repeated read keeps its context, so late answers to its first try confirm newer reads at a leader "
-                "that was replaced (etcd issue 20418).",
+                "A retried read reuses its context, so late responses to the first attempt confirm newer reads on a "
+                "deposed leader (etcd issue 20418).",
             ),
         ),
         (
             partial(ProposesDuplicates, store=ForgetsDuplicates),
             Bug(
                 "no-dedup",
-                "A request that arrives twice takes effect twice (MongoDB 4.2.6 by Jepsen: retried writes).",
+                "Requests are not deduplicated, so a retry takes effect twice (MongoDB 4.2.6, found by Jepsen: "
+                "retried writes).",
             ),
         ),
         (
             AnswersByIndex,
             Bug(
                 "answers-by-index",
-                "A server answers a request when an entry is applied at the index where it had appended it, even if "
-                "another leader has put another one there (a classic mistake in MIT 6.5840, lab 4A).",
+                "A server matches applied entries to requests by index alone, so it responds even if another leader "
+                "has replaced the entry (a classic mistake in MIT 6.5840, lab 4A).",
             ),
         ),
     )

@@ -80,7 +80,7 @@ class OneVote:
             cast = state.cast.get(voter, NO_VOTE)
             if cast != mine and cast[0] <= candidate.term:
                 return Broken(
-                    f"{candidate.me} counts a vote of {voter} in term {candidate.term} that was never cast",
+                    f"{candidate.me} counts a vote from {voter} in term {candidate.term} that was never cast",
                     "vote-never-cast",
                 )
             if state.counted.get(voter, NO_VOTE)[0] < candidate.term:
@@ -214,9 +214,7 @@ class Replicated:
         term, log = replica.term, replica.log
         if known is not None and term <= known.term:
             if term < known.term:
-                return Broken(
-                    f"{node_id} has answered in term {known.term}, and is back in term {term}", "term-regressed"
-                )
+                return Broken(f"{node_id} responded in term {known.term}, but is back in term {term}", "term-regressed")
             if not log.holds(known.upto, known.entry_term):
                 return Broken(
                     f"{node_id} lost an entry that it acknowledged in term {known.term}: entry {known.upto} of term "
@@ -359,12 +357,12 @@ class OneChange:
         before = log.configurations[-2][0]
         if before > replica.commit:
             return Broken(
-                f"{node_id} has changed the members at {before} and {changed}, and committed neither",
+                f"{node_id} has two uncommitted membership changes, at {before} and {changed}",
                 "overlapping-changes",
             )
         if log.term(replica.commit) != replica.term:
             return Broken(
-                f"{node_id} changed the members before it committed an entry of its term {replica.term}",
+                f"{node_id} changed the membership before it committed an entry in its term {replica.term}",
                 "change-before-commit",
             )
         return state

@@ -36,15 +36,15 @@ MEMBERSHIP = ("overlapping-changes", "changes-too-soon", "leaves-too-soon")
 
 system = System(
     name="raft",
-    summary="key-value store on a log agreed by Raft (Ongaro and Ousterhout; MIT 6.5840, labs 3 and 4)",
+    summary="key-value store replicated with Raft (Ongaro and Ousterhout; MIT 6.5840, labs 3 and 4)",
     deploy=deploy,
     fault_model=FaultModel(
         groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True, crash=minority, drift=0.2, jump=SECOND)},
         liveness=5 * SECOND,
         retries=True,
         failover=SECOND,
-        note="any number of servers may be down or unreachable, as long as their disks survive, and fewer than "
-        "half may stop for good; nobody is served without a majority",
+        note="any number of servers may be down or unreachable if their disks survive, and a minority may fail "
+        "permanently; availability requires a majority",
         leaders=True,
     ),
     workloads=("register", "kv"),
@@ -57,12 +57,13 @@ system = System(
 membership = replace(
     system,
     name="raft_membership",
-    summary="the store on Raft while servers join and leave, and hand over the leadership",
+    summary="the Raft store with membership changes and leadership transfers",
     deploy=partial(deploy, administered=True),
     fault_model=replace(
         system.fault_model,
         groups={"server": Tolerance(kill=everyone, pause=everyone, crash=one_of_many, drift=0.2, jump=SECOND)},
-        note=f"as raft, but that only one server may stop for good, since there may be {FEWEST} members only",
+        note="like raft, except that only one server may fail permanently, because the cluster can shrink to "
+        f"{FEWEST} members",
         admin=OPERATIONS,
         excerpt=opinion,
     ),

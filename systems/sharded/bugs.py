@@ -213,8 +213,8 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
             (MovesWithoutDuplicates, MasterServer),
             Bug(
                 "moves-without-duplicates",
-                "A shard moves without its duplicate table: a request that is repeated to the new owner takes effect "
-                "again (the classic mistake in MIT 6.824, lab 4).",
+                "A shard moves without its duplicate table, so a retry takes effect again at the new owner (the "
+                "classic mistake in MIT 6.824, lab 4).",
             ),
         ),
         (
@@ -229,47 +229,47 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
             (partial(GroupServer, store=ServesOn), MasterServer),
             Bug(
                 "serves-on",
-                "The old owner goes on serving a shard that it has given away, so two groups own the shard (UW "
-                "dslabs, lab 4: shards really move).",
+                "The old owner keeps serving a shard after the handoff, so two groups own it (UW dslabs, lab 4: "
+                "shards really move).",
             ),
         ),
         (
             (partial(AsksForTheNewest, store=TakesAnyNewer), MasterServer),
             Bug(
                 "skips-configurations",
-                "A group changes to the newest configuration and leaves out those between: moves that others make "
-                "happen nowhere (MIT 6.824, lab 4: reconfigurations one at a time, in order).",
+                "A group jumps to the newest configuration, so it misses the shard moves of the skipped ones (MIT "
+                "6.824, lab 4: reconfigurations one at a time, in order).",
             ),
         ),
         (
             (partial(BelievesAnyMaster, store=TakesAny), MasterServer),
             Bug(
                 "believes-any-master",
-                "A group goes back to an older configuration because a server of the master that lags behind says so "
-                "(MIT 6.5840, lab 5C: a stale controller must be fenced).",
+                "A group reverts to an older configuration reported by a lagging master replica (MIT 6.5840, lab 5C: "
+                "a stale controller must be fenced).",
             ),
         ),
         (
             (HandsOverEarly, MasterServer),
             Bug(
                 "hands-over-early",
-                "A leader hands a shard over when it hears of the configuration, before its log has come to it, so "
-                "the writes in between are lost (MIT 6.824, lab 4: reconfiguration outside of the log).",
+                "A leader hands off a shard before the new configuration is applied from its log, so intervening "
+                "writes are lost (MIT 6.824, lab 4: reconfiguration outside of the log).",
             ),
         ),
         (
             (DeletesEarly, MasterServer),
             Bug(
                 "deletes-early",
-                "The old owner deletes a shard when it has sent it: if the message is lost, so is the shard (MIT "
-                "6.824, lab 4, challenge 1).",
+                "The old owner deletes a shard as soon as it is sent, so a lost message loses the shard (MIT 6.824, "
+                "lab 4, challenge 1).",
             ),
         ),
         (
             (partial(GroupServer, store=NeverDeletes), MasterServer),
             Bug(
                 "never-deletes",
-                "The old owner keeps, and sends, shards that others have received long ago (MIT 6.824, lab 4, "
+                "The old owner keeps and resends shards after their handoff is confirmed (MIT 6.824, lab 4, "
                 "challenge 1).",
             ),
         ),
@@ -277,63 +277,63 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
             (partial(AcceptsLateTransfers, store=ReceivesAnything), MasterServer),
             Bug(
                 "accepts-late-transfers",
-                "A transfer that comes once more, or late, replaces newer writes; an empty shard is brought back "
-                "over a full one (a handler that is not idempotent; MIT 6.824, lab 4).",
+                "A duplicated or late shard transfer overwrites newer writes (a non-idempotent handler; MIT 6.824, "
+                "lab 4).",
             ),
         ),
         (
             (partial(GroupServer, store=ChecksOnce), MasterServer),
             Bug(
                 "checks-once",
-                "Whether the shard is served is checked when a request comes, not when it is carried out, so a write "
-                "that follows a reconfiguration in the log is lost (MIT 6.824, lab 4).",
+                "Shard ownership is checked when a request arrives but not when it executes, so a write that follows "
+                "a reconfiguration in the log is lost (MIT 6.824, lab 4).",
             ),
         ),
         (
             (partial(Overlaps, store=OverlapsInStore), MasterServer),
             Bug(
                 "overlaps",
-                "A group changes to the next configuration while shards of this one are on their way, so it gives "
-                "away shards that it has not received (MIT 6.824, lab 4: overlapping reconfigurations).",
+                "A group moves to the next configuration while shards are still in transit, so it hands off shards "
+                "it has not received (MIT 6.824, lab 4: overlapping reconfigurations).",
             ),
         ),
         (
             (partial(GroupServer, store=ForgetsMoves), MasterServer),
             Bug(
                 "forgets-moves",
-                "Snapshots leave out shards that have yet to be handed over, so after a restart the shard is nowhere "
-                "(MIT 6.824, 2015, lab 5: recovery from disk).",
+                "Snapshots omit outgoing shards, so a restart loses them (MIT 6.824, 2015, lab 5: recovery from disk).",
             ),
         ),
         (
             (partial(GroupServer, store=SnapshotsWithoutDuplicates), MasterServer),
             Bug(
                 "snapshot-without-duplicates",
-                "Snapshots leave out the duplicate tables: after a restart a repeated request takes effect again "
-                "(MIT 6.5840, lab 4C, there for one group).",
+                "Snapshots omit the duplicate tables, so a retry takes effect again after a restart (MIT 6.5840, lab "
+                "4C).",
             ),
         ),
         (
             (ReadsLocally, MasterServer),
             Bug(
                 "reads-locally",
-                "Any server of a group answers reads from its own state, so a server that lags behind reads shards "
-                "that its group has given away (Consul and etcd 0.4.1 by Jepsen: stale reads).",
+                "Any replica serves reads from local state, so a lagging one reads shards that its group has handed "
+                "off (Consul and etcd 0.4.1, found by Jepsen: stale reads).",
             ),
         ),
         (
             (GroupServer, partial(MasterServer, machine=Shuffles)),
             Bug(
                 "shuffles",
-                "The master deals all shards out anew with every join and leave: many more move than have to (UW "
-                "dslabs, lab 4: minimal moves).",
+                "The master reassigns all shards on every join and leave, moving far more than necessary (UW dslabs, "
+                "lab 4: minimal moves).",
             ),
         ),
         (
             (GroupServer, partial(MasterServer, machine=Heaps)),
             Bug(
                 "heaps",
-                "The master gives all shards of a group that leaves to one other (UW dslabs, lab 4: balanced shards).",
+                "The master assigns all shards of a departing group to a single group (UW dslabs, lab 4: balanced "
+                "shards).",
             ),
         ),
     )

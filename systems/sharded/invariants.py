@@ -192,7 +192,7 @@ class MovesWhole:
                 return Broken(f"{where}, before its old owner has given it away", "taken-early")
             if given != arrived:
                 what = "values" if given[0] != arrived[0] else "last replies"
-                return Broken(f"{where} with other {what} than its old owner had")
+                return Broken(f"{where} with different {what} than its old owner had")
         contents = {**state.contents, **{move: store.leaving[move] for move in now.leaving - known.leaving}}
         return Given({**state.fronts, node.group: now}, contents)
 
@@ -264,7 +264,8 @@ class SameState:
             assert isinstance(store, tuple)
             parts = zip(node.store.part_names(), known, store, strict=False)
             what = next((name for name, theirs, ours in parts if theirs != ours), "states")
-            return Broken(f"after slot {slot}, {node_id} has other {what} than {other} had")
+            when = " (before its restart)" if other == node_id else ""
+            return Broken(f"after slot {slot}, the {what} of {node_id} differ from those of {other}{when}")
         state.seen[node_id] = slot
         return state
 
@@ -275,4 +276,4 @@ MONITORS: tuple[Monitor, ...] = (OneOwner(), InOrder(), Balanced(), MovesWhole()
 def shown(configuration: Configuration) -> str:
     """The configuration in a few words."""
     owners = " ".join(owner or "nobody" for owner in configuration.owners)
-    return f"configuration {configuration.number} (the owners from shard 0 on: {owners})"
+    return f"configuration {configuration.number} (owners by shard: {owners})"

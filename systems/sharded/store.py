@@ -111,7 +111,7 @@ class ShardStore:
 
     def part_names(self) -> tuple[str, ...]:
         """The names of the parts of a snapshot, in order."""
-        return "configurations", "values or last replies", "awaited shards", "leaving shards"
+        return "configurations", "values or last replies", "incoming shards", "outgoing shards"
 
     def snapshot(self) -> Data:
         """The whole state, duplicate tables and unfinished moves included."""

@@ -89,9 +89,9 @@ system = System(
         liveness=5 * SECOND,
         retries=True,
         failover=SECOND,
-        note="any number of servers of any group may be down or unreachable; fewer than half of each group may stop "
-        "for good, or one disk of it at a time may be lost while the rest of the group is there; a shard is not "
-        "served without a majority of its group, nor moved without majorities of both",
+        note="any number of servers may be down or unreachable; in each group, a minority may fail permanently, or "
+        "one disk at a time may be lost while the rest of the group is up; serving a shard requires a majority "
+        "of its group, and moving it requires majorities of both groups",
         spare=spare,
         spare_disk=spare_disk,
         excerpt=disk_of,
@@ -106,14 +106,14 @@ system = System(
 on_raft = replace(
     system,
     name="sharded_raft",
-    summary="the sharded store with master and groups on Raft (MIT 6.5840, lab 5)",
+    summary="the sharded store, replicated with Raft (MIT 6.5840, lab 5)",
     deploy=partial(deploy, replica=RaftReplica),
     fault_model=replace(
         system.fault_model,
         groups=tolerance(crash=minority),
-        note="any number of servers of any group may be down or unreachable, and fewer than half of each group may "
-        "stop for good, as long as the others' disks survive; a shard is not served without a majority of its group, "
-        "nor moved without majorities of both",
+        note="any number of servers may be down or unreachable, and a minority of each group may fail permanently if "
+        "the other disks survive; serving a shard requires a majority of its group, and moving it requires "
+        "majorities of both groups",
         spare_disk=None,
     ),
 )

@@ -72,39 +72,43 @@ PLANTED: dict[str, tuple[Callable[..., Node], Bug]] = {
     for node, bug in (
         (
             OneMarker,
-            Bug("one-marker", "A marker is sent on one channel only: the others never hear of the snapshot, or wait."),
+            Bug(
+                "one-marker",
+                "The marker is sent on only one channel, so other nodes miss the snapshot or never finish it.",
+            ),
         ),
         (
             LateMarkers,
             Bug(
                 "late-markers",
-                "Tokens are sent between the recording of the state and the markers: they count at both ends (Chandy "
+                "Tokens are sent after the state is recorded but before the markers, so both ends count them (Chandy "
                 "& Lamport 1985, marker-sending rule).",
             ),
         ),
         (
             NothingOnItsWay,
-            Bug(
-                "nothing-on-its-way", "Tokens that were on their way are not recorded: they are missing in the picture."
-            ),
+            Bug("nothing-on-its-way", "In-flight tokens are not recorded, so the snapshot misses them."),
         ),
         (
             RecordsOn,
             Bug(
                 "records-on",
-                "A channel is recorded beyond its marker: tokens count twice (Chandy & Lamport 1985, marker-receiving "
-                "rule).",
+                "A channel is recorded past its marker, so tokens are counted twice (Chandy & Lamport 1985, "
+                "marker-receiving rule).",
             ),
         ),
         (
             LateState,
-            Bug("late-state", "The state is recorded with the last marker, not the first: tokens count twice."),
+            Bug(
+                "late-state",
+                "The state is recorded at the last marker instead of the first, so tokens are counted twice.",
+            ),
         ),
         (
             OneSnapshot,
             Bug(
                 "one-snapshot",
-                "Two snapshots at once share their recorded state (Princeton COS418, concurrent snapshots).",
+                "Concurrent snapshots share their recorded state (Princeton COS418, concurrent snapshots).",
             ),
         ),
     )

@@ -42,13 +42,13 @@ def deploy(servers: int, bug: str | None) -> Deployment:
 
 system = System(
     name="snapshot",
-    summary="snapshots of nodes that pass tokens to each other (Chandy & Lamport 1985)",
+    summary="distributed snapshots of token-passing nodes (Chandy & Lamport 1985)",
     deploy=deploy,
     fault_model=FaultModel(
         groups={"node": Tolerance(kill=0, pause=everyone, cut=False, drift=0.2)},
         liveness=2 * SECOND,
         failover=0,
-        note="nodes may be paused; channels lose nothing and keep the order of messages, and no node fails",
+        note="nodes may be paused but never fail; channels are reliable and FIFO",
         fifo=True,
     ),
     workloads=("snapshot",),

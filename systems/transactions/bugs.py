@@ -200,23 +200,23 @@ PLANTED: dict[str, tuple[Callable[..., TransactionServer], Bug]] = {
             partial(TransactionServer, store=ReadsPrepared),
             Bug(
                 "reads-prepared",
-                "Reads that need one group only pass locks: they see one half of a transaction that is committed in "
-                "one group and not yet in the other (fractured reads; UW dslabs, lab 4: isolation of MultiGet).",
+                "Single-group reads ignore locks, so they can observe a partially committed transaction (fractured "
+                "reads; UW dslabs, lab 4: isolation of MultiGet).",
             ),
         ),
         (
             partial(TransactionServer, store=IgnoresLocks),
             Bug(
                 "ignores-locks",
-                "Transactions that need one group only are executed past the locks of those that need several, so "
-                "their writes are overwritten by values that were computed earlier (lost update).",
+                "Single-group transactions ignore locks, so a cross-group transaction overwrites their writes with "
+                "values computed earlier (lost update).",
             ),
         ),
         (
             partial(TransactionServer, store=LocksTwice),
             Bug(
                 "locks-twice",
-                "A group prepares for two transactions on one key: both compute from the same old value (lost update "
+                "A group prepares two transactions on the same key, so both read the same old value (lost update "
                 "under two-phase commit; Bernstein, Hadzilacos & Goodman 1987, section 3.3).",
             ),
         ),
@@ -224,23 +224,23 @@ PLANTED: dict[str, tuple[Callable[..., TransactionServer], Bug]] = {
             partial(TransactionServer, store=ReleasesWithVote),
             Bug(
                 "releases-with-vote",
-                "A participant releases its locks when it has voted, before the decision (not two-phase: Eswaran et "
-                "al., CACM 1976).",
+                "A participant releases its locks when it votes, before the decision (violates two-phase locking: "
+                "Eswaran et al., CACM 1976).",
             ),
         ),
         (
             partial(TransactionServer, store=KeepsLocks),
             Bug(
                 "keeps-locks",
-                "A participant does not release the locks of an aborted transaction, so the keys can never be used "
-                "again (UW dslabs, lab 4: no progress after an abort).",
+                "A participant keeps the locks of an aborted transaction, so its keys stay locked forever (UW "
+                "dslabs, lab 4: no progress after an abort).",
             ),
         ),
         (
             AnnouncesEarly,
             Bug(
                 "announces-early",
-                "A coordinator announces its decision before it is in its log, so the next leader decides anew "
+                "A coordinator announces its decision before logging it, so the next leader may decide differently "
                 "(Mohan et al. 1986: the commit record is forced).",
             ),
         ),
@@ -248,79 +248,78 @@ PLANTED: dict[str, tuple[Callable[..., TransactionServer], Bug]] = {
             partial(TransactionServer, store=ForgetsDecisions),
             Bug(
                 "forgets-decisions",
-                "Snapshots of a coordinator leave out its decisions, so after a restart it presumes that committed "
-                "transactions were aborted (Gray & Lamport 2006, section 3).",
+                "Coordinator snapshots omit decisions, so committed transactions are presumed aborted after a "
+                "restart (Gray & Lamport 2006, section 3).",
             ),
         ),
         (
             partial(TransactionServer, store=ForgetsPromises),
             Bug(
                 "forgets-promises",
-                "Snapshots of a participant leave out its prepared transactions, so after a restart it has no locks, "
-                "and does not apply their decisions (Gray & Lamport 2006, section 3: the prepared state is stable).",
+                "Participant snapshots omit prepared transactions, so a restart drops their locks and their "
+                "decisions are never applied (Gray & Lamport 2006, section 3: the prepared state is stable).",
             ),
         ),
         (
             PresumesFromMemory,
             Bug(
                 "presumes-from-memory",
-                "Any server of the coordinator takes an unknown transaction for aborted, one that lags behind its "
-                "log too (Mohan et al. 1986: abort is presumed from the log, not from memory).",
+                "Any coordinator replica, even a lagging one, presumes that an unknown transaction was aborted "
+                "(Mohan et al. 1986: abort is presumed from the log, not from memory).",
             ),
         ),
         (
             SilenceIsConsent,
             Bug(
                 "silence-is-consent",
-                "A vote that does not come in time counts as one in favour (Bernstein et al. 1987, section 7.4: a "
-                "timeout in the first phase must abort).",
+                "A vote that times out counts as yes (Bernstein et al. 1987, section 7.4: a timeout in the first "
+                "phase must abort).",
             ),
         ),
         (
             OverridesNo,
             Bug(
                 "overrides-no",
-                "A coordinator commits although a group has voted against it (a quorum where there must be unanimity).",
+                "A coordinator commits although a group voted no (a quorum instead of unanimity).",
             ),
         ),
         (
             partial(TransactionServer, store=LateCopies),
             Bug(
                 "late-copies",
-                "A copy of a request to prepare that comes after the decision locks once more, and a copy of the "
-                "decision writes once more (a handler that is not idempotent).",
+                "A duplicated Prepare after the decision takes the locks again, and a duplicated Decision writes "
+                "again (a non-idempotent handler).",
             ),
         ),
         (
             DecidesAlone,
             Bug(
                 "decides-alone",
-                "A participant that is prepared and hears nothing aborts by itself (the blocking of two-phase commit, "
-                "done away with in the wrong way).",
+                "A prepared participant aborts unilaterally after a timeout (an unsafe way to avoid blocking in "
+                "two-phase commit).",
             ),
         ),
         (
             partial(TransactionServer, store=LastDecisionWins),
             Bug(
                 "last-decision-wins",
-                "A decision to abort that comes later in the log of the coordinator replaces one to commit (the first "
-                "is the decision).",
+                "A later abort in the coordinator's log overrides a commit (the first decision must be final).",
             ),
         ),
         (
             partial(TransactionServer, store=RepeatsTransactions),
             Bug(
                 "repeats-transactions",
-                "Transactions among several groups are not in the duplicate table: a repeated swap is made twice (UW "
-                "dslabs, lab 4: at most once).",
+                "Cross-group transactions are not deduplicated, so a retried swap executes twice (UW dslabs, lab 4: "
+                "at most once).",
             ),
         ),
         (
             partial(TransactionServer, store=MovesLocked),
             Bug(
                 "moves-locked",
-                "A shard moves while keys of it are locked: its old owner carries out the decision, and its new owner "
-                "does not know of it (UW dslabs, lab 4: reconfiguration waits for locks).",
+                "A shard moves while some of its keys are locked, so the new owner misses the transaction's writes "
+                "(UW dslabs, lab 4: reconfiguration waits for locks).",
             ),
         ),
     )

@@ -44,8 +44,8 @@ def deploy(servers: int, bug: str | None, replica: type[Log] = PaxosReplica) -> 
 
 
 NOTE = (
-    "servers and disks of any group may fail as in the sharded store; a transaction needs a majority of every group "
-    "that owns one of its keys, and of no other"
+    "servers and disks may fail as in the sharded store; a transaction requires a majority only in the groups that "
+    "own its keys"
 )
 
 system = System(
@@ -62,7 +62,7 @@ system = System(
 on_raft = replace(
     system,
     name="transactions_raft",
-    summary="transactions on the sharded store, with its groups on Raft",
+    summary="transactions on the sharded store, replicated with Raft",
     deploy=partial(deploy, replica=RaftReplica),
     fault_model=replace(sharded_on_raft.fault_model, note=NOTE),
 )

@@ -99,64 +99,64 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(manager=ForgetsDecisions),
             Bug(
                 "forgets-decisions",
-                "The decision to commit is announced before it is on disk: after a restart the manager presumes that "
-                "it was to abort (Mohan et al. 1986: the commit record is forced).",
+                "A commit decision is announced before it is synced, so the manager presumes abort after a restart "
+                "(Mohan et al. 1986: the commit record is forced).",
             ),
         ),
         (
             Nodes(manager=AnswersTwice),
             Bug(
                 "answers-twice",
-                "The answers to clients are not on disk, so a repeated request is carried out again after a restart "
-                "of the manager (a payment that is made twice).",
+                "Client responses are not persisted, so a retry is executed again after the manager restarts (a "
+                "double payment).",
             ),
         ),
         (
             Nodes(manager=MajorityCommits),
             Bug(
                 "majority-commits",
-                "More than half of the votes count as all of them: a transaction commits that one participant voted "
-                "against or never heard of (a quorum where there must be unanimity).",
+                "A majority of votes is enough to commit, even if a participant voted no or never saw the "
+                "transaction (a quorum instead of unanimity).",
             ),
         ),
         (
             Nodes(manager=SilenceIsConsent),
             Bug(
                 "silence-is-consent",
-                "A vote that does not come in time counts as one in favour (Bernstein et al., 1987, section 7.4: a "
-                "timeout in the first phase must abort).",
+                "A vote that times out counts as yes (Bernstein et al., 1987, section 7.4: a timeout in the first "
+                "phase must abort).",
             ),
         ),
         (
             Nodes(resource=ForgetsPromises),
             Bug(
                 "forgets-promises",
-                "A resource manager votes before its promise is on disk, so after a kill it has forgotten the "
-                "promise, and its part is never done (Gray & Lamport 2006, section 3: the prepared state is stable).",
+                "A resource manager votes before its prepare record is synced, so a kill loses its part of the "
+                "transaction (Gray & Lamport 2006, section 3: the prepared state is stable).",
             ),
         ),
         (
             Nodes(resource=DecidesAlone),
             Bug(
                 "decides-alone",
-                "A resource manager that is prepared and hears nothing aborts by itself (the blocking of two-phase "
-                "commit, done away with in the wrong way).",
+                "A prepared resource manager aborts unilaterally after a timeout (an unsafe way to avoid blocking in "
+                "two-phase commit).",
             ),
         ),
         (
             Nodes(resource=ReadsLocked),
             Bug(
                 "reads-locked",
-                "Reads pass locks: they see the balance of a transaction that is decided at one server and not at the "
-                "other (fractured and dirty reads of prepared transactions).",
+                "Reads ignore locks, so they can observe a transaction that only one server has applied (fractured "
+                "and dirty reads of prepared transactions).",
             ),
         ),
         (
             Nodes(resource=LateCopies),
             Bug(
                 "late-copies",
-                "A copy of a request that comes after the decision is prepared for once more, and a copy of the "
-                "decision commits it once more.",
+                "A duplicated request is prepared again after the decision, and a duplicated decision commits it "
+                "again.",
             ),
         ),
     )

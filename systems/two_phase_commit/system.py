@@ -30,7 +30,7 @@ def deploy(servers: int, bug: str | None) -> Deployment:
 
 system = System(
     name="two_phase_commit",
-    summary="a bank whose accounts are on several servers, with two-phase commit and presumed abort",
+    summary="bank with accounts on several servers, using two-phase commit with presumed abort",
     deploy=deploy,
     fault_model=FaultModel(
         groups={
@@ -39,8 +39,8 @@ system = System(
         },
         liveness=5 * SECOND,
         failover=0,
-        note="all servers may be killed and paused as often as you like, at once too, but no disk must be lost; while "
-        "the transaction manager is down nothing is decided",
+        note="any number of servers may be killed or paused, but disks must survive; transactions block while the "
+        "transaction manager is down",
         rest=0.5,
     ),
     workloads=("bank",),

@@ -81,48 +81,47 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(server=AnyVersion),
             Bug(
                 "any-version",
-                "Puts take effect whatever the version: two clients replace the same one (lost update, as of a client "
-                "that writes back what it has read).",
+                "Puts ignore the expected version, so two clients can replace the same version (a lost update in a "
+                "read-modify-write).",
             ),
         ),
         (
             Nodes(server=PreviousVersion),
             Bug(
                 "previous-version",
-                "The version is compared after it was counted up for some puts, before for others: one that is late by "
-                "one version is taken (MIT 6.5840 lab 2, off by one).",
+                "The version check also accepts a put that is one version behind (MIT 6.5840 lab 2, off by one).",
             ),
         ),
         (
             Nodes(server=VolatileVersions),
             Bug(
                 "volatile-versions",
-                "Versions are counted from 1 after a restart: a put on an old version matches a new one (a counter "
-                "kept in memory, next to data on disk).",
+                "Versions are not persisted and restart from 1, so a put for an old version can match a new one (a "
+                "volatile counter for durable data).",
             ),
         ),
         (
             Nodes(server=AnswersUnsynced),
             Bug(
                 "answers-unsynced",
-                "Answers do not wait for the disk: an acknowledged version is lost when the server is killed, and "
-                "given out a second time (Redis with appendfsync everysec).",
+                "The server responds before syncing, so a kill loses an acknowledged version, which is then issued "
+                "again (Redis with appendfsync everysec).",
             ),
         ),
         (
             Nodes(client=MaybeIsNo),
             Bug(
                 "maybe-is-no",
-                "A repeated put that finds a newer version is reported as without effect, though its first copy had "
-                "one (MIT 6.5840 lab 2: ErrVersion after a retransmission must become ErrMaybe).",
+                "A retried put that finds a newer version is reported as failed, although its first attempt took "
+                "effect (MIT 6.5840 lab 2: ErrVersion after a retransmission must become ErrMaybe).",
             ),
         ),
         (
             Nodes(client=MaybeIsYes),
             Bug(
                 "maybe-is-yes",
-                "A repeated put that finds a newer version is reported as done, though another client was faster (the "
-                "same, the other way round).",
+                "A retried put that finds a newer version is reported as successful, although another client won the "
+                "race (MIT 6.5840 lab 2: ErrMaybe).",
             ),
         ),
     )

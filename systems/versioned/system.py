@@ -21,14 +21,13 @@ def deploy(servers: int, bug: str | None) -> Deployment:
 
 system = System(
     name="versioned",
-    summary="key-value store on one server, puts name the version that they replace (MIT 6.5840, lab 2)",
+    summary="single-server key-value store with versioned, conditional puts (MIT 6.5840, lab 2)",
     deploy=deploy,
     fault_model=FaultModel(
         groups={"server": Tolerance(kill=1, pause=1, cut=True, drift=0.2)},
         liveness=2 * SECOND,
         failover=0,
-        note="the server may be killed and paused as often as you like, but its disk must not be lost, and while it is "
-        "down nobody is answered",
+        note="the server may be killed or paused, but its disk must survive; the store is unavailable while it is down",
     ),
     workloads=("versioned",),
     servers=1,
