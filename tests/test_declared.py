@@ -112,8 +112,8 @@ PING = catalogue.system("ping_pong")
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        ({"fault_model": None}, "the `fault_model` of a system is a splitbrain.FaultModel, not None"),
-        ({"monitors": ["never"]}, "a monitor has `name`, `initial`, `events` and `observe`, not a str"),
+        ({"fault_model": None}, "System.fault_model must be a splitbrain.FaultModel, not None"),
+        ({"monitors": ["never"]}, "a monitor must have `name`, `initial`, `events` and `observe`, not a str"),
     ],
 )
 def test_a_system_that_is_none_is_told_why(change: dict[str, Any], message: str) -> None:
@@ -123,7 +123,7 @@ def test_a_system_that_is_none_is_told_why(change: dict[str, Any], message: str)
 
 def test_a_system_says_times_in_nanoseconds_and_has_groups() -> None:
     assert replace(PING, workloads="ping").workloads == ("ping",)  # type: ignore[arg-type]
-    with pytest.raises(UsageError, match='liveness is 5: give a time with its unit, such as "5s", or None'):
+    with pytest.raises(UsageError, match='liveness is 5: expected a duration with a unit, such as "5s", or None'):
         replace(PING.fault_model, liveness=5)
     with pytest.raises(UsageError, match=r"as in \{'server': Tolerance\(kill=1\)\}"):
         replace(PING.fault_model, groups={"server": 1})  # type: ignore[dict-item]

@@ -65,7 +65,7 @@ def test_a_run_with_combined_faults_has_the_same_times_as_a_plain_plan():
     ("fault", "complaint"),
     [
         (Fault(family="kill", at=Trigger(moment="failover"), lasts="1s"), "needs `follows`"),
-        (Fault(family="kill", at=Trigger(moment="return", follows=1), lasts="1s"), "unit 1 is no outage"),
+        (Fault(family="kill", at=Trigger(moment="return", follows=1), lasts="1s"), "unit 1 is not an outage"),
         (outage(Trigger(moment="failover", follows=0)), "outages cannot overlap"),
         (Fault(family="kill", at=0, lasts="1s", until=Trigger(moment="return", follows=0)), "cannot end at"),
     ],

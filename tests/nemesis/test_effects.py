@@ -67,6 +67,6 @@ def test_sentences() -> None:
         Unit(fault=KILL, nodes=("s1",), downgraded="no more, since only 1 of the 3 servers may be down at once"), 0
     )
     assert sentence(killed) == (
-        "kill s1 from 0.000 s on: 1 node killed (no more, since only 1 of the 3 servers may be down at once)"
+        "kill s1 from 0.000 s on: 1 node killed (limited, since only 1 of the 3 servers may be down at once)"
     )
     assert sentence(Effect(unit=0, family="kill")) == "kill: never fired"

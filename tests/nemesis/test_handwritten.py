@@ -70,16 +70,16 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
     [
         ("{", "not a JSON list of faults: "),
         ({"family": "kill"}, "not a JSON list of faults: "),
-        ([CUT, {"at": 1_000_000, "lasts": 1_000_000}], "fault 1: no family None; use one of partition, kill"),
-        ([{**KILL, "family": "kil"}], "fault 0: no family 'kil'; use one of partition, kill"),
+        ([CUT, {"at": 1_000_000, "lasts": 1_000_000}], "fault 1: unknown family None; use one of partition, kill"),
+        ([{**KILL, "family": "kil"}], "fault 0: unknown family 'kil'; use one of partition, kill"),
         ([{**CUT, "shape": ""}], "fault 0: a partition needs a `shape`; use one of halves, "),
         ([{**CUT, "shape": "half"}], "fault 0: no partition shape 'half'; use one of halves, "),
         ([{**KILL, "shape": "halves"}], "fault 0: a kill has no `shape`"),
         ([{**KILL, "at": 3_000_000}], "fault 0: `on` is trigger, but `at` is a time"),
         ([{**KILL, "at": {"moment": "role", "n": 0}}], "fault 0: `n` counts from 1"),
         ([{**CUT, "at": -1}], "fault 0: begins before time 0"),
-        ([{**CUT, "lasts": 0}], "fault 0: `lasts` must be a positive time"),
-        ([{**CUT, "by": 500_000_000}], "fault 0: `by` must be a time after its beginning, or left out"),
+        ([{**CUT, "lasts": 0}], "fault 0: `lasts` must be a positive duration"),
+        ([{**CUT, "by": 500_000_000}], "fault 0: `by` must be later than the start of the fault"),
         (
             [{**CUT, "on": "s1,s9"}],
             "fault 0: no node 's9'; use one, minority, majority, primaries, all, group, trigger, leader, ex-leader, "
@@ -93,9 +93,9 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
         ),
         (
             [{"family": "messages.delay", "at": 1_000_000, "lasts": 1_000_000, "rate": 1}],
-            "fault 0: `delay` must be a positive time",
+            "fault 0: `delay` must be a positive duration",
         ),
-        ([{"family": "clock.jump", "at": 1_000_000, "lasts": 1_000_000}], "fault 0: `delay` must be a positive time"),
+        ([{"family": "clock.jump", "at": 1_000_000, "lasts": 1_000_000}], "fault 0: `delay` must be a positive duration"),
         (
             [{"family": "clock.drift", "at": 1_000_000, "lasts": 1_000_000, "rate": 1}],
             "fault 0: `rate` must be above 0 and below 1",
@@ -105,8 +105,8 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
             [{"family": "files.limit", "at": 1_000_000, "lasts": 1_000_000, "rate": 0.5}],
             "fault 0: a files.limit has no `rate`",
         ),
-        ([{**SLOW, "bandwidth": 0}], "fault 0: `bandwidth` must be a positive number of bytes a second"),
-        ([{**SLOW, "jitter": 1_000_000}], "fault 0: `jitter` must not be negative, nor more than `delay`"),
+        ([{**SLOW, "bandwidth": 0}], "fault 0: `bandwidth` must be a positive number of bytes per second"),
+        ([{**SLOW, "jitter": 1_000_000}], "fault 0: `jitter` must be between 0 and `delay`"),
         ([{**SLOW, "rate": 0.5}], "fault 0: a packets.bandwidth has no `rate`"),
         ([{**CUT, "bandwidth": 5}], "fault 0: a partition has no `bandwidth`"),
         (
@@ -120,12 +120,12 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
         ([{**CUT, "type": "Vote"}], "fault 0: a partition has no `type`"),
         (
             [{"family": "messages.loss", "at": 1_000_000, "lasts": 1_000_000, "rate": 1, "shape": "halves"}],
-            "fault 0: no messages 'halves'; use one of requests, replies, servers, or leave it out",
+            "fault 0: unknown message shape 'halves'; use one of requests, replies, servers, or omit it",
         ),
         ([{**CUT, "on": "unit:7"}], "fault 0: 'unit:7': there is no unit 7"),
         ([{**KILL, "at": {"moment": "role", "node": "s9"}}], "fault 0: no node 's9'; use primaries, followers, role:…"),
         ([{**KILL, "at": {"moment": "role", "follows": 3}}], "fault 0: follows unit 3, which does not exist"),
-        ([{**KILL, "at": {"moment": "start"}}], "fault 0: `start` needs `follows`, the unit that begins or ends"),
+        ([{**KILL, "at": {"moment": "start"}}], "fault 0: `start` needs `follows`, the ID of the fault that starts or stops"),
         ([{**CUT, "until": {"moment": "deliver", "n": 0}}], "fault 0: `n` counts from 1"),
         ([{**CUT, "unit": 1}, KILL], "two faults have the same `unit`"),
     ],

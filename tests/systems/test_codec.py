@@ -80,7 +80,7 @@ def test_a_message_that_nobody_handles_cannot_be_decoded() -> None:
 
 @pytest.mark.parametrize("data", [b"", b"\xff", b"\x93\x01\x02\x03", pickle.dumps(("", "Batch", b""))])
 def test_what_is_no_message_is_an_error_of_one_line(data: bytes) -> None:
-    with pytest.raises(ContractError, match=r"^something was sent that is no message: .+$"):
+    with pytest.raises(ContractError, match=r"^the object that was sent is not a message: .+$"):
         Codec([Base]).decode(data)
 
 

@@ -39,6 +39,33 @@ VERDICTS_IN_0_7: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
 }
 """For liveness failures and inconclusive runs, patterns of today's causes, each with its text in version 0.7."""
 
+SINCE_0_7: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
+    "ballots-unique": [("after stepping down", "after it had given up")],
+    "crash": [
+        ("allowed types:", "allowed are"),
+        ("these, and other messages", "these, and further messages"),
+        ("the object that was sent is not a message", "something was sent that is no message"),
+    ],
+    "in-order": [("was executed", "was carried out")],
+    "moves-whole": [("with different", "with other")],
+    "one-change": [
+        ("two uncommitted membership changes, (.*)", r"changed the members \1 and committed neither"),
+        ("membership (before .*) in its term", r"members \1 of its term"),
+    ],
+    "one-vote": [("a vote from", "a vote of")],
+    "replicated": [("responded in term … but", "has answered in term … and")],
+    "same-state": [
+        ("the (.*) of … differ from those of …", r"has other \1 than … had"),
+        ("incoming shards", "awaited shards"),
+        ("outgoing shards", "leaving shards"),
+    ],
+    "views": [
+        ("view numbers must be consecutive", "views are numbered one by one"),
+        ("confirmed the state transfer", "said that it has the state"),
+    ],
+}
+"""For each invariant, and for crashes, patterns of today's causes, each with its text in version 0.7."""
+
 SINCE_0_6: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     "chosen-by-majority": _COMMANDS,
     "one-command": _COMMANDS,
@@ -50,7 +77,7 @@ SINCE_0_6: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
         ("missing", "…"),
     ],
 }
-"""For each invariant, patterns of today's causes, each with its text in version 0.6."""
+"""For each invariant, patterns of the causes of version 0.7, each with its text in version 0.6."""
 
 REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     "accepted-first": [

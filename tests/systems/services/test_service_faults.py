@@ -67,5 +67,5 @@ def test_a_torn_write_is_cut_short() -> None:
 @pytest.mark.parametrize("family", ["messages.loss", "messages.duplicate"])
 @pytest.mark.parametrize("beyond", [False, True])
 def test_tcp_loses_and_doubles_nothing(family: str, beyond: bool) -> None:
-    with pytest.raises(UsageError, match="lose and double nothing, as with TCP"):
+    with pytest.raises(UsageError, match="connections are reliable"):
         run(Test(system="called_service:system", seed=1, faults=family, beyond_tolerance=beyond))
