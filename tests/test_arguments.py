@@ -190,7 +190,10 @@ TESTS: dict[str, tuple[dict[str, object], str]] = {
     "two plans": ({"faults": [KILL], "schedule": [KILL]}, "both plans: give only faults"),
     "names as faults": ({"schedule": ["kill"]}, "a schedule is a list of splitbrain.Fault, not a str"),
     "a plan as a schedule": ({"schedule": "plan.json"}, "for the faults in a file write faults='plan.json'"),
-    "a family that is none": ({"schedule": replace(KILL, family="kil")}, "schedule: fault 0: unknown family 'kil'; use one"),
+    "a family that is none": (
+        {"schedule": replace(KILL, family="kil")},
+        "schedule: fault 0: unknown family 'kil'; use one",
+    ),
     "nobody to hit": ({"schedule": replace(KILL, on="s9")}, "schedule: fault 0: no node 's9'; use one"),
     "seconds in a fault": ({"schedule": replace(KILL, at=1, lasts=2)}, "schedule: fault 0: "),
     "an option without a name": ({"options": "serializable"}, "options and binaries have names"),

@@ -95,7 +95,10 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
             [{"family": "messages.delay", "at": 1_000_000, "lasts": 1_000_000, "rate": 1}],
             "fault 0: `delay` must be a positive duration",
         ),
-        ([{"family": "clock.jump", "at": 1_000_000, "lasts": 1_000_000}], "fault 0: `delay` must be a positive duration"),
+        (
+            [{"family": "clock.jump", "at": 1_000_000, "lasts": 1_000_000}],
+            "fault 0: `delay` must be a positive duration",
+        ),
         (
             [{"family": "clock.drift", "at": 1_000_000, "lasts": 1_000_000, "rate": 1}],
             "fault 0: `rate` must be above 0 and below 1",
@@ -125,7 +128,10 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
         ([{**CUT, "on": "unit:7"}], "fault 0: 'unit:7': there is no unit 7"),
         ([{**KILL, "at": {"moment": "role", "node": "s9"}}], "fault 0: no node 's9'; use primaries, followers, role:…"),
         ([{**KILL, "at": {"moment": "role", "follows": 3}}], "fault 0: follows unit 3, which does not exist"),
-        ([{**KILL, "at": {"moment": "start"}}], "fault 0: `start` needs `follows`, the ID of the fault that starts or stops"),
+        (
+            [{**KILL, "at": {"moment": "start"}}],
+            "fault 0: `start` needs `follows`, the ID of the fault that starts or stops",
+        ),
         ([{**CUT, "until": {"moment": "deliver", "n": 0}}], "fault 0: `n` counts from 1"),
         ([{**CUT, "unit": 1}, KILL], "two faults have the same `unit`"),
     ],

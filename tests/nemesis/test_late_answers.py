@@ -76,7 +76,10 @@ def test_a_new_context_for_each_try_corrects_the_planted_bug(monkeypatch: pytest
         ({"system": "etcd", "faults": "late-answers"}, "namespaces or proxies"),
         ({"system": "etcd", "faults": "disk.reorder"}, "use power"),
         ({"system": "etcd", "faults": "upgrade"}, "--upgrade OLD:NEW"),
-        ({"system": "raft", "schedule": Fault(unit=0, family="kill", at=0, lasts=1, on="s1 > s2")}, "one selector"),
+        (
+            {"system": "raft", "schedule": Fault(unit=0, family="kill", at=0, lasts=1, on="s1 > s2")},
+            "a single selector",
+        ),
     ],
 )
 def test_what_cannot_be_done_is_refused_with_advice(given: dict[str, Any], advice: str) -> None:

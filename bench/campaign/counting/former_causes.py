@@ -164,7 +164,7 @@ REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
 
 def former_causes(cause: str) -> Iterator[str]:
     """The cause as earlier versions worded it, the latest first; the cause itself where its wording is unchanged."""
-    for table in (VERDICTS_IN_0_7, SINCE_0_6, REWORDED):
+    for table in (VERDICTS_IN_0_7, SINCE_0_7, SINCE_0_6, REWORDED):
         for pattern, former in table.get(cause.partition(":")[0], ()):
             cause = re.sub(pattern, former, cause)
         yield cause

@@ -216,7 +216,7 @@ def test_a_point_that_earlier_runs_have_tried_gives_way_to_a_new_one():
 @pytest.mark.parametrize(
     ("system", "faults", "words"),
     [
-        ("raft", "stall", "for servers and programs with --world simulated"),
+        ("raft", "stall", "for external programs with --mode simulated"),
         (STORE, [Fault(family="stall", at="1s", lasts="1s")], "use --faults stall"),
     ],
 )

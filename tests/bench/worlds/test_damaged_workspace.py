@@ -54,7 +54,7 @@ def once(action):
 @pytest.mark.slow
 def test_the_directories_of_a_service_are_removed(root: Path) -> None:
     test = Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=30)
-    with pytest.raises(WorldError, match=r"not judged, because its temporary directory .* was removed"):
+    with pytest.raises(WorldError, match=r"not checked, because its temporary directory .* was removed"):
         run(test, progress=once(lambda: shutil.rmtree(root)))
 
 

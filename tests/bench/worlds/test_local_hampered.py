@@ -57,7 +57,7 @@ def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalWorl
     see(world, "s1", "RS")
     assert driver.count(unit) > 50
     (effect,) = [effect for effect in world.effects if effect.unit == unit.fault.unit]
-    assert effect.done.endswith(" ms taken from processors")
+    assert effect.done.endswith(" ms of CPU throttling")
     assert effect.detail == "s1 for 60% of the time"
 
 
