@@ -90,7 +90,7 @@ def test_what_is_meant_counts(own: Workload, grade: str, reason: str) -> None:
     ("own", "message"),
     [
         (no_calls, r"the `calls` of workload .*:no_calls gave <.*Asking object .*, not a splitbrain.Calls"),
-        (unjudged, r"workload .*:unjudged has no checkers: give it at least one in `checkers`"),
+        (unjudged, r"workload .*:unjudged has no checkers: add at least one to `checkers`"),
     ],
 )
 def test_a_workload_that_is_none_is_told_why(own: Workload, message: str) -> None:
@@ -128,7 +128,7 @@ def test_a_system_says_times_in_nanoseconds_and_has_groups() -> None:
     with pytest.raises(UsageError, match=r"as in \{'server': Tolerance\(kill=1\)\}"):
         replace(PING.fault_model, groups={"server": 1})  # type: ignore[dict-item]
     alone = replace(PING, deploy=lambda servers, bug: replace(PING.deploy(servers, bug), groups={}))
-    with pytest.raises(SplitbrainError, match="deploy gave no group for s1: name it in `groups`"):
+    with pytest.raises(SplitbrainError, match="deploy returned no group for s1: add it to `groups`"):
         deploy(alone, Test(system="ping_pong", seed=1))
 
 

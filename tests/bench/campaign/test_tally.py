@@ -3,12 +3,13 @@
 import json
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
 from splitbrain.bench.campaign.counting.symptom import Symptom
 from splitbrain.bench.campaign.counting.tally import Tally
 from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.campaign.showing.words import totals
+from splitbrain.bench.campaign.showing.words import table, totals
 
 
 def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 10, system: str = "raft") -> Row:
@@ -22,6 +23,33 @@ def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 1
         cause="" if grade == "valid" else cause,
         operations=operations,
     )
+
+
+@pytest.mark.parametrize(
+    ("grade", "cause", "known"),
+    [
+        ("invalid", "linearizable: value nobody wrote, of read", "raft: value nobody wrote"),
+        ("invalid", "linearizable: value nobody wrote, of read", "raft: value never written"),
+        ("invalid", "liveness: client … no get succeeded within … s", "*no get was ok within*"),
+        ("vacuous", "vacuous: too few operations succeeded under faults", "too few operations succeeded under faults"),
+        ("vacuous", "vacuous: too few operations succeeded under faults", "vacuous: hardly anything*"),
+        ("vacuous", "vacuous: too few operations succeeded under faults", "raft: inconclusive: too few*"),
+        ("inert", "inert: … faults were planned, but none had an effect", "*and not one had an effect"),
+    ],
+)
+def test_known_patterns_match_released_and_displayed_names(grade: str, cause: str, known: str) -> None:
+    tally = Tally(known=[known])
+    tally.add(replace(row(0, grade, cause), found_by=("linearizable", "liveness")))
+    tally.add(row(1, grade, "other"))
+    assert [group.known for group in tally.groups.values()] == [True, False]
+
+
+def test_inconclusive_grades_share_a_column() -> None:
+    tally = Tally()
+    for seed, grade in enumerate(("vacuous", "inert", "unknown", "valid", "timed out")):
+        tally.add(row(seed, grade))
+    counts = dict(zip(*(cells[3:] for cells in table(tally)), strict=True))
+    assert counts == {"valid": "1", "invalid": "-", "crashed": "-", "inconclusive": "3", "timed out": "1"}
 
 
 def test_the_easiest_examples_are_kept() -> None:

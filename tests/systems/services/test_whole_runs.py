@@ -38,7 +38,7 @@ def test_hold_ups_find_a_race_across_an_await(count: int) -> None:
 def test_the_task_order_is_recorded_and_is_only_for_services(tmp_path: Path) -> None:
     assert "--task-order fixed" in ran("correct", tmp_path, task_order="fixed").record.command
     assert json.loads((tmp_path / "test.json").read_text())["test"]["task_order"] == "fixed"
-    with pytest.raises(UsageError, match="is for asyncio services"):
+    with pytest.raises(UsageError, match="only to asyncio services"):
         run(Test(system="ping_pong", seed=1, task_order="fixed"))
     with pytest.raises(UsageError, match="varied or fixed"):
         ran("correct", task_order="off")
