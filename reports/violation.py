@@ -14,9 +14,10 @@ from splitbrain.histories.operation import Operation
 from .clients import client_names
 from .explain import explanations
 from .failure import Failure, Graded, failure_of, first_sign
+from .implied_values import left, shown
 from .names import anomaly_name
 from .record import Crash, Finding, RunRecord
-from .words import OK, answer, clipped, counted, either, keyed_request, name, plain
+from .words import OK, answer, clipped, counted, either, keyed_request, name, plain, show
 
 HANDOUT: Final = "handout"
 """The name of the invariant under which a run records a demand of a lab case that was not met."""
@@ -62,7 +63,7 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def response(self) -> str | None:
         """`answered` for display."""
-        return next((shown for shown, stored in _STORED_RESPONSES.items() if stored == self.answered), self.answered)
+        return next((text for text, stored in _STORED_RESPONSES.items() if stored == self.answered), self.answered)
 
     @property
     def heading(self) -> str:
@@ -145,6 +146,12 @@ def _first_finding(verdict: Verdict) -> str:
     return f"{anomaly}: the value {value}" + (f" and {counted(others, 'other value')}" if others else "")
 
 
+def _value_after(operation: Operation) -> str | None:
+    """The value that the operation wrote or read, in the notation of `Evidence.answers`."""
+    known = left(operation) or shown(operation)
+    return None if known is None else show(known.value)
+
+
 def _wrong_answer(
     verdict: Verdict, evidence: Evidence, kind: str, sentence: str, lines: Sequence[str] = ()
 ) -> Violation:
@@ -152,6 +159,7 @@ def _wrong_answer(
     unneeded = {evidence.culprit, *evidence.context, *evidence.optional}
     others = [each for each in evidence.operations if each.index not in unneeded and each.return_ is not None]
     earlier = [each for each in others if culprit is not None and each.precedes(culprit)] or others
+    earlier = [each for each in earlier if _value_after(each) in evidence.answers] or earlier
     response = None if culprit is None else answer(culprit, 200)
     return Violation(
         kind=kind,
