@@ -147,7 +147,7 @@ def test_an_outage_shrinks_to_a_plain_fault():
 @pytest.mark.slow
 def test_the_pattern_leaders_needs_a_service_that_tells_who_leads():
     assert failing("standby_service:seen", faults="leaders").found_by == ("linearizable",)
-    with pytest.raises(UsageError, match="give a service `leads=`"):
+    with pytest.raises(UsageError, match="`leads=`"):
         run(made("unseen", faults="leaders"))
 
 
@@ -188,5 +188,5 @@ def test_each_named_family_takes_the_leader_of_a_database_away():
 
 
 def test_a_failover_time_in_seconds_is_refused():
-    with pytest.raises(UsageError, match='give a time such as "30s"'):
+    with pytest.raises(UsageError, match='failover is .*"30s"'):
         replace(DATABASE, failover=30)
