@@ -152,7 +152,7 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
     ):
         yield f"a {fault.family} has no `type`"
     if isinstance(fault.at, int) and 1 < fault.at + fault.lasts < SHORTEST:  # A recorded fault may last 1 ns.
-        yield f'lasts is {fault.lasts} ns: add a unit, such as "{fault.lasts}s"'
+        yield f'lasts is {fault.lasts} ns: expected a duration with a unit, such as "{fault.lasts}s"'
 
 
 def _is_at_stall_point(fault: Fault) -> bool:

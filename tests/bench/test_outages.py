@@ -188,5 +188,5 @@ def test_each_named_family_takes_the_leader_of_a_database_away():
 
 
 def test_a_failover_time_in_seconds_is_refused():
-    with pytest.raises(UsageError, match='failover is .*"30s"'):
+    with pytest.raises(UsageError, match=r'failover is .*"30s"'):
         replace(DATABASE, failover=30)
