@@ -16,7 +16,7 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     """One step of a walk: at a packet between servers, its sender or its receiver leaves, and an absent server returns.
 
     A scene names servers only by their part in it, so it fits any place of a walk, and any seed.
-    The fields from `ends_at` on are for Python nodes and asyncio services.
+    The fields from `hides` on are for Python nodes and asyncio services.
 
     Args:
         writes: The number of writes that clients get answered first. With 0 the scene is cut short: it does not wait
@@ -67,7 +67,7 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
 
 def needs_nodes(scene: Scene) -> bool:
     """Whether the scene uses a field that external programs do not support."""
-    return scene.ends_at != "packets" or scene.hides or scene.races or scene.rule != "none"
+    return scene.hides or scene.races or scene.rule != "none"
 
 
 _WORDS = {name: words for name, hint in get_type_hints(Scene).items() if (words := get_args(hint))}

@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from splitbrain.nemesis.scene import Way
+from splitbrain.nemesis.scene import Ending, Way
 
 from .words import counted
 
 MOST_TOLD: Final = 6
 """A longer walk has no place, because most of its scenes have nothing to do with the failure."""
 
-_LEFT: Final[dict[Way, str]] = {"partition": "was cut off", "kill": "was killed", "pause": "was paused"}
+_LEFT: Final[dict[Way, str]] = {"partition": "was isolated", "kill": "was killed", "pause": "was paused"}
 
 
 class Change(NamedTuple):
@@ -23,14 +23,19 @@ class Change(NamedTuple):
     returner: str
     restarted: tuple[str, ...] = ()
     loses_power: bool = False
+    ending: Ending = "packets"
 
     @property
     def words(self) -> str:
-        """For example: 5 packets later n2 was cut off, n3 came back, n1 restarted."""
-        when = f"{counted(self.packets, 'packet')} {'into a write' if self.is_in_write else 'later'}"
+        """For example: 5 packets later n2 was isolated, n3 returned, n1 restarted."""
+        when = {
+            "packets": f"{counted(self.packets, 'packet')} {'into a write' if self.is_in_write else 'later'}",
+            "response": f"after {counted(self.packets, 'response')}",
+            "broadcast": f"after {counted(self.packets, 'broadcast')} or response{'s' * (self.packets > 1)}",
+        }[self.ending]
         who = " and ".join(self.restarted)
         restart = who and f"{who} {'lost power and ' * self.loses_power}restarted"
-        events = (f"{self.leaver} {_LEFT[self.way]}", self.returner and f"{self.returner} came back", restart)
+        events = (f"{self.leaver} {_LEFT[self.way]}", self.returner and f"{self.returner} returned", restart)
         return f"{when} {', '.join(filter(None, events))}"
 
 

@@ -69,20 +69,20 @@ class AimedRun(SearchRun):
             if result.found_by or result.grade in ("valid", "interrupted"):
                 return result
             self._avoid(LARGE_VALUES.name)
-            self._notes.append(f"a run with large values was {result.grade}, so the search goes on with small ones")
+            self._notes.append("a run with large values was inconclusive, so the search continues with small values")
         return self._run(LARGE_VALUES.without(test))
 
     def _excuse(self, risk: Risk, sentence: str, shown: str) -> None:
         self._avoid(risk.name)
         self._ignore(
             f"{clipped(sentence, QUOTED)}. This also happens with {risk.words} alone, so {risk.limit}. "
-            f"The search goes on without {risk.words}. To see it: {shown}"
+            f"The search continues without {risk.words}. Reproduce: {shown}"
         )
 
     def _doubted(self, risk: Risk, result: RunResult, shown_by: RunResult) -> RunResult:
         self._avoid(risk.name)
         failure = clipped(result.record.sentence, QUOTED)
-        sentence = f"it fails only with {risk.words}, so {risk.limit} ({risk.advice}): {failure}"
+        sentence = f"the run fails only with {risk.words}, so {risk.limit} ({risk.advice}): {failure}"
         record = replace(
             result.record, grade="unknown", sentence=sentence, command=self._shown(shown_by), doubts=("risky-move",)
         )

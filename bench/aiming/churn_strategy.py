@@ -27,6 +27,7 @@ from ..driving.strategy import Steering
 from ..driving.walk_course import WalkCourse
 from ..driving.walk_requests import WalkRequests
 from . import sizes
+from .aims import is_traced
 from .search_strategy import SearchState, SearchStrategy, Turn
 from .walk_run import WalkRun
 from .walks import can_walk, walking
@@ -42,18 +43,24 @@ class QuorumChurn(SearchStrategy):
     def next_turn(self, test: Test, state: SearchState) -> Turn:
         chosen = sizes.of_walk(test, state.earlier, state.fixed)
         scenes = min(tuning.MOST_SCENES, tuning.FIRST_SCENES * (state.earlier + 1))
-        test = walking(replace(test, **chosen), scenes)
+        has_triggers = _is_triggered_turn(test, state.earlier)
+        if has_triggers and "timeout" not in state.fixed:
+            chosen["timeout"] = tuning.TRIGGERED_TIMEOUT * test.timeout
+        test = walking(replace(test, **chosen), scenes, has_triggers=has_triggers)
         return Turn(test, Effort("walk", tuple(chosen.items())), tuple(sorted(state.ledger.failures_of_walks)))
 
     def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
-        return walking(test, tuning.MOST_SCENES)
+        has_triggers = is_traced(test) and any("ends_at" in scene for scene in stored_plan["walk"])
+        if has_triggers and "timeout" not in sizes.given(test):
+            test = replace(test, timeout=tuning.TRIGGERED_TIMEOUT * test.timeout)
+        return walking(test, tuning.MOST_SCENES, has_triggers=has_triggers)
 
     def validate(self, prepared: Prepared) -> None:
         scenes = prepared.plan.walk
         if not prepared.kind.repeatable:
             raise UsageError("quorum churn requires simulated mode: use --mode simulated")
         if prepared.system.fault_model.traced and any(map(needs_nodes, scenes)):
-            raise UsageError("Scene: remove `ends_at`, `hides`, `races` and `rule`: external programs lack them")
+            raise UsageError("Scene: external programs do not support `hides`, `races` or `rule`: remove them")
         group = scenes[0].group
         members = sum(group in ("", each) for each in prepared.deployment.groups.values())
         if not members:
@@ -69,7 +76,8 @@ class QuorumChurn(SearchStrategy):
             course_class, contacts = WalkCourse, contacts_of(test, system)
         else:  # Any server may respond, even if there are more servers than clients.
             course_class, contacts = NodeWalkCourse, list(islice(cycle(groups), max(test.clients, len(groups))))
-        requests = WalkRequests(calls.faults, OwedReads(reads_of(workload, calls), contacts), plain_writes(calls))
+        owed = OwedReads(reads_of(workload, calls), contacts)
+        requests = WalkRequests(calls.faults, owed, plain_writes(calls), calls.reconfigure)
         model = system.fault_model.among(groups)
         course = course_class(test, plan.walk, model, groups, requests, first=len(plan.faults))
         return Steering(course, count=course.count)
@@ -79,3 +87,8 @@ class QuorumChurn(SearchStrategy):
 
     def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float:
         return len(plan.walk) / max(1, len(original.walk))
+
+
+def _is_triggered_turn(test: Test, earlier: int) -> bool:
+    offset = earlier - tuning.FIRST_TRIGGERED
+    return test.rules.has_walk_triggers and is_traced(test) and offset >= 0 and offset % tuning.TRIGGERED_EVERY == 0

@@ -134,8 +134,8 @@ def _only_moves(test: Test, moves: tuple[Move, ...]) -> Test:
 SKIPPED_TIME: Final = Risk(
     name="idle",
     words="skipped time",
-    limit="a lease, a deadline or a time to live may have run out",
-    advice="if so, name the faults of the search, as in `--faults partition,kill,pause,power`, and it skips no time",
+    limit="a lease, deadline or TTL may have expired",
+    advice="if so, disable time skips by listing the fault types, as in `--faults partition,kill,pause,power`",
     excuses_answers=True,
     came_before_failure=lambda result: _skips(result) > 0,
     without=_without_skips,
@@ -165,8 +165,8 @@ def _may_be_too_large(result: RunResult, alone: RunResult, run: Run) -> bool:
 LARGE_VALUES: Final = Risk(
     name="large values",
     words="large values",
-    limit="the server or its adapter may take only numbers or short strings",
-    advice=f"if so, give `-o {OPTION}=small`; if not, `-o {OPTION}=large` makes this a failure",
+    limit="the server or its adapter may accept only numbers or short strings",
+    advice=f"if so, pass `-o {OPTION}=small`; otherwise pass `-o {OPTION}=large` to count this as a failure",
     excuses_answers=False,
     came_before_failure=lambda result: result.plan.aim is not None and result.plan.aim.enlarges_values,
     without=_with_small_values,

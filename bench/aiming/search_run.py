@@ -78,7 +78,7 @@ class SearchRun(ABC):
         elif saved.interrupted:
             raise KeyboardInterrupt
         else:
-            self._hold(self.result, f"the run has no logs and no story: {saved.reason}")
+            self._hold(self.result, f"logs and trace were not saved: {saved.reason}")
 
     def _counted(self, first: RunResult) -> RunResult:
         """The search learns from the first run, whichever repeat becomes the result."""
@@ -93,8 +93,8 @@ class SearchRun(ABC):
             with self._investigation.localizing(BLAME_SECONDS):
                 yield
         except OutOfTime:
-            limit = f"the search for its place has only {BLAME_SECONDS:g} s of CPU time"
-            self._hold(self.result, f"{limit}, which was not enough: `splitbrain shrink` goes on")
+            limit = f"failure localization reached its limit of {BLAME_SECONDS:g} CPU seconds"
+            self._hold(self.result, f"{limit}: use `splitbrain shrink` to continue")
 
     def _hold(self, result: RunResult, *warnings: str) -> None:
         """Make this the result. It is stored unless it has passed, or `_shown` has stored it."""

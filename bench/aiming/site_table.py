@@ -86,13 +86,13 @@ def write_tables(runs: Path, tables: Mapping[str, SiteTable]) -> None:
 
 
 def _read(path: Path) -> _Stored:
-    advice = "remove it, and the search begins anew"
+    advice = "delete the file to restart the search"
     try:
         stored = msgspec.json.decode(path.read_bytes(), type=_Stored)
     except FileNotFoundError:
         return _Stored()
     except (OSError, msgspec.DecodeError) as error:
-        raise RunDirectoryError(f"{path}: not a table of sites: {error}: {advice}") from None
+        raise RunDirectoryError(f"{path}: invalid crash-point table: {error}: {advice}") from None
     if stored.format > FORMAT:
-        raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: use that one, or {advice}")
+        raise RunDirectoryError(f"{path}: written by a newer version of Splitbrain: upgrade, or {advice}")
     return stored

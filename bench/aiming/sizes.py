@@ -13,7 +13,7 @@ from ..definition.defaults import defaults_of
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
 
-SIZES: Final = ("operations", "rate", "keys", "servers", "clients")
+SIZES: Final = ("operations", "rate", "keys", "servers", "clients", "timeout")
 
 
 def given(test: Test) -> list[str]:

@@ -31,8 +31,8 @@ from ..run import RunResult
 from .stalls import with_stalls
 
 NOT_OVERTAKEN: Final = (
-    "no operation of the failure came and went while the thread stood at the place. If that thread holds a lock, "
-    "the race may lie between those that waited for it"
+    "no operation in the counterexample ran entirely while the thread was suspended. If that thread held a lock, "
+    "the race may be between the threads that waited for it"
 )
 
 

@@ -41,6 +41,6 @@ class StallRun(SearchRun):
         self.effort = replace(self.effort, kind="drawn")
         if result.record.effects:
             self._notes.append(
-                f"a run with stalls was {result.grade} ({clipped(result.record.sentence, QUOTED)}), so the search goes "
-                f"on without stalls. To see it: {self._shown(result)}"
+                f"a run with thread suspension was inconclusive ({clipped(result.record.sentence, QUOTED)}), so the "
+                f"search continues without thread suspension. Reproduce: {self._shown(result)}"
             )

@@ -83,7 +83,7 @@ class WalkRun(SearchRun):
         self._avoid(name)
         self._ignore(
             f"{clipped(sentence, QUOTED)}. This happens without faults when the search chooses {chosen[name]} "
-            f"{name}, so it goes on with {getattr(usual, name)}. To see it: {shown}"
+            f"{name}, so the search continues with {getattr(usual, name)}. Reproduce: {shown}"
         )
         return usual
 
@@ -91,9 +91,10 @@ class WalkRun(SearchRun):
         drawn = replace(with_usual(walk.test, dict(self.effort.sizes)), plan=None)
         is_larger = drawn.servers != walk.test.servers
         self._avoid("servers" if is_larger else "walk")
+        dropped = f"runs with {walk.test.servers} servers" if is_larger else "quorum churn"
         self._notes.append(
-            f"a walk was {walk.grade} ({clipped(walk.record.sentence, QUOTED)}), so the search goes on without walks"
-            f"{f' of {walk.test.servers} servers' * is_larger}. To see it: {self._shown(walk)}"
+            f"a run with quorum churn was inconclusive ({clipped(walk.record.sentence, QUOTED)}), so the search "
+            f"continues without {dropped}. Reproduce: {self._shown(walk)}"
         )
         self.effort = Effort("drawn")
         self._hold(self._counted(self._run(drawn)))
@@ -103,7 +104,9 @@ class WalkRun(SearchRun):
         if not result.found_by or "servers" not in dict(self.effort.sizes):
             return ()
         usual = with_usual(test, ["servers"]).servers
-        return (f"the search has chosen {test.servers} servers; if the system needs exactly {usual}, give --servers",)
+        return (
+            f"the search chose {test.servers} servers; if the system needs exactly {usual}, pass --servers {usual}",
+        )
 
 
 def _without_faults(test: Test) -> Test:

@@ -45,11 +45,13 @@ def can_walk(test: Test) -> bool:
     return has_failovers and is_store(test) and "partition" in _families(test) and bool(_walkable_groups(test))
 
 
-def walking(test: Test, scenes: int) -> Test:
-    """The test with the plan of a walk of so many scenes, within one group."""
+def walking(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
+    """The test with the plan of a walk of so many scenes, within one group. Walks of nodes always have triggers."""
     group, size = stream(test.seed, "nemesis", "walk", "group").choice(_walkable_groups(test))
     model, random = resolve(test)[0].fault_model, stream(test.seed, "nemesis", "walk")
-    if model.traced:
+    if model.traced and has_triggers:
+        drawn = _triggered_scenes(size, random)
+    elif model.traced:
         drawn = _scenes(_families(test), size, random)
     else:
         drawn = node_scenes(_families(test), size, random, has_message_classes=not model.sockets)
@@ -91,6 +93,17 @@ def _families(test: Test) -> set[str]:
     if system.database is None:  # A kill of a Maelstrom program loses its unsynced writes.
         names.discard("power")
     return names.intersection(allowed(model))
+
+
+def _triggered_scenes(servers: int, random: Random) -> Iterator[Scene]:
+    """Strand writes at a leader, and then isolate a few of its successors as each is elected or commits."""
+    while True:
+        writes = random.randint(1, min(tuning.WRITES))
+        yield Scene(writes=writes, ends_at="response", stranded=random.choice(tuning.TRIGGERED_STRANDED))
+        rounds = random.choice(tuning.ELECTION_ROUNDS)
+        for _ in range(random.choice(tuning.INTERRUPTED_LEADERS)):
+            scene = random.choice((Scene(ends_at="broadcast", packets=rounds), Scene(ends_at="response")))
+            yield replace(scene, returns=random.choice(("first", "last")) if servers > 4 else "first")
 
 
 @dataclass(frozen=True)

@@ -39,6 +39,8 @@ class Calls:
     final: tuple[Request, ...] | Generator = ()
     settle: int = 0
     warms_up: bool = True
+    reconfigure: Callable[[], Request] | None = None
+    """Creates a request that moves data between servers. Quorum churn sends these during failovers."""
 
 
 @dataclass(frozen=True, repr=False)

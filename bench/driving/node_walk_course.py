@@ -79,6 +79,8 @@ class NodeWalkCourse(WalkCourse):
     def _start_requests(self, scene: Scene) -> None:
         if scene.writes or not self._requests.in_flight:
             self._start_write(scene)
+        if scene.writes:
+            self._requests.reconfigure(self._contact)
         if scene.ends_at == "packets":  # In other scenes, the response to a read would be taken for a commit.
             self._requests.work(self._contact, None)
             self._requests.read(self._contact, None)
@@ -123,12 +125,6 @@ class NodeWalkCourse(WalkCourse):
             if not self._requests.in_flight:
                 self._start_write(scene)
         yield from self._sleep(tuning.AT_ONCE)
-
-    def _acting_leader(self, scene: Scene) -> str:
-        """The receiver of the message that ended the scene, or else a server in a leading role."""
-        if scene.ends_at != "packets" and self.count.is_complete:
-            return self.count.packets[-1][1]
-        return max(self._present, key=lambda name: (self._leads(name), name == self.count.first_sender))
 
     def _apply_rule(self, scene: Scene) -> list[int]:
         """Start the scene's standing rule. Returns the faults that end with the scene."""

@@ -46,7 +46,7 @@ class WalkCourse(SteppedCourse):
         first: int,
     ) -> None:
         super().__init__(test, requests, first, 2 * model.failover if model.failover else tuning.PATIENCE)
-        self.count = PacketCount()
+        self.count = PacketCount(needs_sends=model.traced and any(each.ends_at != "packets" for each in scenes))
         self._members = [name for name, group in groups.items() if scenes[0].group in ("", group)]
         self._tolerances = [model.tolerance(groups[name]) for name in self._members]
         self.changes: list[Change] = []
@@ -114,9 +114,14 @@ class WalkCourse(SteppedCourse):
 
     def _strand_writes(self, scene: Scene, leaver: str) -> None:
         """No answer can come, so a client waits only until the server has taken its write."""
-        if scene.stranded and not scene.keeps_key:
+        stranded = scene.stranded
+        if stranded and not scene.keeps_key:
             self._requests.change_key()
-        for _ in range(scene.stranded):
+        if stranded and scene.ends_at != "packets":  # One client keeps waiting, in case the server leads again.
+            self._requests.write(leaver, None)
+            self._requests.skip_key()
+            stranded -= 1
+        for _ in range(stranded):
             self._requests.write(leaver, min(self._timeout, 2 * self._requests.latency + tuning.LEAST_TIMEOUT))
 
     def _until_served(self, ask: Callable[[str, int | None], Errand], servers: Sequence[str]) -> Attempt:
@@ -161,8 +166,35 @@ class WalkCourse(SteppedCourse):
     # The faults
 
     def _play(self, scene: Scene) -> Steps:
-        yield from (self._count_in_writes if scene.writes else self._count_in_election)(scene.packets)
+        if scene.ends_at == "packets":
+            yield from (self._count_in_writes if scene.writes else self._count_in_election)(scene.packets)
+        else:
+            yield from self._await_trigger(scene)
         self._change(scene)
+
+    def _await_trigger(self, scene: Scene) -> Steps:
+        """Wait until a server is elected or commits. A commit needs a write, which goes to the likely leader."""
+        count = self.count
+        yield from self._find_leader() if scene.writes else self._sleep(tuning.ECHO)
+        count.begin(scene.packets, self._present, self._now, scene.ends_at)
+        deadline = self._now + self._election
+        while not count.is_complete and self._now < deadline:
+            if scene.writes or (scene.ends_at == "response" and count.first_speaker):
+                self._write_at(self._leader if scene.writes else count.first_speaker)
+            yield Until(self._now + tuning.PROBE_GAP, lambda: count.is_complete)
+        yield from self._sleep(tuning.AT_ONCE)
+        self._leader = self._acting_leader(scene)
+
+    def _write_at(self, guess: str) -> None:
+        """Write at a server in a leading role, or else at the guessed leader if it has clients."""
+        server = max(self._asked, key=lambda name: (self._leads(name), name == guess))
+        self._requests.write(server, self._short)
+
+    def _acting_leader(self, scene: Scene) -> str:
+        """The receiver of the message that ended the scene, or else a server in a leading role."""
+        if scene.ends_at != "packets" and self.count.is_complete:
+            return self.count.packets[-1][1]
+        return max(self._present, key=lambda name: (self._leads(name), name == self.count.first_sender))
 
     def _count_in_writes(self, packets: int) -> Steps:
         """A whole scene ends in the middle of two further operations."""
@@ -208,7 +240,8 @@ class WalkCourse(SteppedCourse):
         self._absent[leaver] = self._inject(family=way, shape=shape, on=leaver, lasts=UNTIL_UNDONE)
         self._strand_writes(scene, leaver)
         packets = len(self.count.packets)
-        self.changes.append(Change(packets, bool(scene.writes), leaver, way, returner))
+        ending = scene.ends_at if self.count.is_complete else "packets"
+        self.changes.append(Change(packets, bool(scene.writes), leaver, way, returner, ending=ending))
 
     def _make_room(self, scene: Scene) -> str:
         """Bring a server back if a whole minority is absent. Returns its name, or ""."""

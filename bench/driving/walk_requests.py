@@ -38,11 +38,17 @@ class Errand:
 class WalkRequests:
     """A generator that carries out errands. `writes` make plain writes, of one key after the other."""
 
-    def __init__(self, workload: Generator, owed: OwedReads, writes: Sequence[Callable[[], Request]]) -> None:
+    def __init__(
+        self,
+        workload: Generator,
+        owed: OwedReads,
+        writes: Sequence[Callable[[], Request]],
+        reconfigure: Callable[[], Request] | None,
+    ) -> None:
         self.owed = owed
         self.served_at: dict[str, int] = {}
         """For each server whose last operation has succeeded, when that operation began."""
-        self._workload = workload
+        self._workload, self._reconfigure = workload, reconfigure
         self._writes = cycle(writes) if writes and owed.reads else None
         self._key: Value = next(iter(owed.reads), None)
         self._acknowledged = self._key
@@ -80,6 +86,11 @@ class WalkRequests:
     def work(self, server: str, timeout: int | None) -> Errand:
         """Any request of the workload, such as a compare-and-set."""
         return self._add(server, None, timeout)
+
+    def reconfigure(self, server: str) -> None:
+        """Move data between servers, if the workload can."""
+        if self._reconfigure is not None:
+            self._add(server, self._reconfigure(), None)
 
     def change_key(self) -> None:
         """Further writes take the oldest key that no server owes, or else the oldest of all."""
@@ -127,7 +138,7 @@ class WalkRequests:
             return
         self.served_at[errand.server] = op.time
         self._latencies[op.f].append(completion.time - op.time)
-        if errand.request is not None and not self.owed.is_read(op):
+        if errand.request is not None and op.key in self.owed.reads and not self.owed.is_read(op):
             self._acknowledged = op.key
 
     def _plain_write(self) -> Request | None:

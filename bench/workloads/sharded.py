@@ -58,7 +58,12 @@ def calls(test: Test, random: random.Random) -> Calls:
             lambda: Request("query", CONFIGURATION, NEWEST),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
+        reconfigure=lambda: move(random),
     )
+
+
+def move(random: random.Random) -> Request:
+    return Request("move", CONFIGURATION, (random.randrange(SHARDS), random.choice(GROUPS)))
 
 
 def orders(random: random.Random) -> Generator:
@@ -69,7 +74,7 @@ def orders(random: random.Random) -> Generator:
 
     return Mix(
         random,
-        (4, Repeat(lambda: Request("move", CONFIGURATION, (random.randrange(SHARDS), group())))),
+        (4, Repeat(lambda: move(random))),
         (2, Repeat(lambda: Request("join", CONFIGURATION, group()))),
         (2, Repeat(lambda: Request("leave", CONFIGURATION, group()))),
         (1, Repeat(lambda: Request("query", CONFIGURATION, NEWEST))),

@@ -1,7 +1,4 @@
-"""All chances and limits of the search, each with its reason. Times are nanoseconds.
-
-benchmarks/README.md says what a walk finds without each of its parts.
-"""
+"""All chances and limits of the search, each with its reason. Times are nanoseconds."""
 
 from typing import Final
 
@@ -109,6 +106,19 @@ STRANDED: Final = (0, 3, 16)
 KEEPS_KEY: Final = 1 / 5
 """The share of styles whose writes take one key. They show a write that is applied twice, and hide other harm."""
 
+# Walks of external programs that wait for elections and commits (bench/aiming/walks.py)
+
+FIRST_TRIGGERED, TRIGGERED_EVERY = 3, 2
+"""From this walk on, one in this many has such triggers. The earlier walks find the bugs that need fewer steps."""
+TRIGGERED_TIMEOUT: Final = 5
+"""The factor for the clients' timeout. A stranded write can be acknowledged only two elections later."""
+ELECTION_ROUNDS: Final = (1, 2)
+"""The broadcasts with which a candidate reacts to votes, up to its first entry. A pre-vote adds one."""
+INTERRUPTED_LEADERS: Final = (1, 2, 2, 3)
+"""The number of leaders that are isolated in a row before clients are served again."""
+TRIGGERED_STRANDED: Final = (2, 16)
+"""The number of stranded writes. Many of them may take more than one message to replicate."""
+
 # Walks of nodes and services (bench/aiming/node_scenes.py, sizes.py)
 
 RANDOM_RUNS_FIRST: Final = 20
@@ -177,6 +187,8 @@ PROBE_GROWTH: Final = 0.15
 """The least time between two requests that look for a leader, and its share of the wait so far."""
 ECHO: Final = 60 * MILLISECOND
 """The time in which servers answer the packets that a cut has held back. An election begins later."""
+REACTION_TIME: Final = 20 * MILLISECOND
+"""A server reacts to a packet within this time, including a few syncs. Heartbeats are usually further apart."""
 OLD_ROLE: Final = 450 * MILLISECOND
 """The time within which the world asks each server for its role."""
 LEAST_ELECTION: Final = 2 * SECOND

@@ -133,8 +133,8 @@ def test_the_blame_ends_at_its_limit_and_keeps_the_failure(monkeypatch):
     monkeypatch.setattr(search_run, "BLAME_SECONDS", 2)
     limited, warning = search("limited")
     assert limited < whole
-    assert "only 2 s of CPU time" in warning
-    assert "CPU time" not in no_warning
+    assert "2 CPU seconds" in warning
+    assert "CPU seconds" not in no_warning
 
 
 def test_the_limit_ends_a_run_in_its_middle(monkeypatch):

@@ -61,7 +61,7 @@ def judge(runs, code, printed):
         proved = {
             each.outcome for each in failed if each.had <= RISKY and (each.outcome == "crash" or "idle" in each.had)
         }
-        excuses = [line for line in printed.splitlines() if "ignored: " in line and "To see it: " in line]
+        excuses = [line for line in printed.splitlines() if "ignored: " in line and "Reproduce: " in line]
         assert all(each.outcome in proved and any(each.outcome in line for line in excuses) for each in failed)
     else:
         assert code in (1, 2)
@@ -155,7 +155,7 @@ def test_the_failure_is_printed_and_stored_before_its_first_repeat(monkeypatch, 
     ("needs", "code", "words"),
     [
         ({"idle"}, 0, "This also happens with skipped time alone"),
-        ({"idle", "kill"}, 2, "it fails only with skipped time"),
+        ({"idle", "kill"}, 2, "fails only with skipped time"),
         ({"idle", SITES[2]}, 1, f"before {SITES[2]}"),
         ({"power"}, 1, "lost write"),
     ],
@@ -170,7 +170,7 @@ def test_skipped_time_excuses_only_what_it_causes_alone(arguments, needs, code, 
 def test_the_command_of_an_excuse_shows_the_failure_and_is_printed_even_when_quiet(monkeypatch, capsys):
     made = MadeUpRuns(monkeypatch, lambda had: "crash" if "idle" in had else "valid")
     assert command([*SEARCH, "-q"]) == 0
-    shown = capsys.readouterr().out.partition("To see it: splitbrain ")[2].splitlines()[0]
+    shown = capsys.readouterr().out.partition(". Reproduce: splitbrain ")[2].splitlines()[0]
     assert command(shown.split()) == 1
     assert made.runs[-1].had == {"idle"}
 

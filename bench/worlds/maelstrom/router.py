@@ -112,6 +112,8 @@ class Router:
             self.spoke = self.now
             if "in_reply_to" not in body:
                 self._asks(end)
+        if self.packet_count and self._services.keys().isdisjoint((src, dst)):
+            self._count_send(self.packet_count, src, dst)
         link, key = self.links.link(src, dst), self._keys.get((src, dst, type_))
         if key is None:
             key = self._keys[src, dst, type_] = [zlib.crc32(f"{src} {dst} {type_}".encode()), 0]
@@ -128,6 +130,10 @@ class Router:
             self._timers.call(latency + delays[0] + extra, self._deliver, link, parcel)
         if self.injector.armed and end is not None:
             self.injector.fire("after_send", type_, end)
+
+    def _count_send(self, count: PacketCount, src: str, dst: str) -> None:
+        if src != dst and count.hear_send(src, dst, self.now):
+            self._reports.append(Heard())
 
     def _asks(self, node: Node) -> None:
         """A node asks another one. Whoever does so most leads, until somebody else does."""

@@ -72,6 +72,7 @@ class Wire(Link):
         self._paces = False
         """Whether a release is planned, for the next bytes at the pace that follows a hold."""
         self._listener: Callable[[int], None] | None = None
+        self._send_listener: Callable[[int], None] | None = None
         self._backoffs: dict[int, int] = {}
         """For each receiver whose packets wait after a cut, when their sender tries again."""
         self._passes: Callable[[Wire, Packet], bool] | None = None
@@ -90,6 +91,11 @@ class Wire(Link):
     def listen(self, listener: Callable[[int], None] | None) -> None:
         """Tell the listener when each packet with data that arrives was sent. That does not change the run."""
         self._listener = listener
+        self._tell_loop()
+
+    def listen_to_sends(self, listener: Callable[[int], None]) -> None:
+        """Like `listen`, but as each packet is sent. A cut that begins then still stops the packet."""
+        self._send_listener = listener
         self._tell_loop()
 
     def intercept(self, passes: "Callable[[Wire, Packet], bool]") -> None:
@@ -157,6 +163,8 @@ class Wire(Link):
 
     def depart(self, receiver: int, flag: int, data: bytes, sent: int) -> int | None:
         """See `WireHooks`, also for the next three methods."""
+        if data and self._send_listener is not None:
+            self._send_listener(sent)
         due = self.due(len(data), sent)
         if due is None:
             self._lose(Packet(receiver, flag, data, sent))
@@ -201,6 +209,8 @@ class Wire(Link):
                 if self._listener is not None:
                     self._listener(sent)
 
+        if self._send_listener is not None:
+            self._send_listener(sent)
         if (due := self.due(len(datagram), sent, is_datagram=True)) is not None:
             self._timers.call(max(due + self._loop.latency(self.number), sent) - self._timers.now, arrive)
 
@@ -211,7 +221,8 @@ class Wire(Link):
 
     def _tell_loop(self) -> None:
         sees_arrivals = self._holds or self._listener is not None or self._passes is not None
-        self._loop.set_faults(self.number, self.is_blocked, bool(self._rules), sees_arrivals)
+        sees_departures = bool(self._rules) or self._send_listener is not None
+        self._loop.set_faults(self.number, self.is_blocked, sees_departures, sees_arrivals)
 
     def _lose(self, packet: Packet) -> None:
         if self._tap is not None:

@@ -73,6 +73,15 @@ def test_walks_reach_every_group_of_a_sharded_store():
     assert len(groups) == 4
 
 
+@pytest.mark.slow
+def test_shards_move_while_leaders_are_isolated():
+    result = run(walk("sharded", *[replace(COMMIT, group="g1")] * 12))
+    first_fault = min(each.started for each in result.record.effects)
+    moves = [each for each in result.history if each.f == "move" and each.output is True]
+    assert result.grade == "valid"
+    assert sum(first_fault < each.invoked < result.record.healed_at for each in moves) >= 2
+
+
 @pytest.mark.parametrize(
     ("fields", "family"),
     [({"rule": "restart"}, "kill"), ({"rule": "redeliver"}, "old-messages"), ({"races": True}, "pause")],

@@ -161,6 +161,17 @@ def test_later_walks_have_five_servers_unless_that_is_fixed_or_has_failed(tmp_pa
     assert sizes(avoided=("servers",)) == [(3, 6, 16)] * 2
 
 
+@pytest.mark.slow
+def test_later_walks_have_triggers_and_a_longer_timeout_unless_that_is_fixed(tmp_path):
+    def walks(job):
+        tests = of_kind(search(tmp_path, seeds=20, job=job), "walk")[2:4]
+        return [(test.plan.walk[0].ends_at, test.timeout // job.test.timeout) for test in tests]
+
+    assert walks(CLUSTER) == [("packets", 1), ("response", 5)]
+    assert walks(replace(CLUSTER, fixed=("timeout",))) == [("packets", 1), ("response", 1)]
+    assert walks(Job(test=replace(CLUSTER.test, planner=5))) == [("packets", 1)] * 2
+
+
 def test_a_row_gives_the_test_that_was_run(tmp_path):
     jobs = search(tmp_path, workers := Workers(), 20)
     assert [CampaignPlan(tests=(CLUSTER,)).job_of(row).test for row in workers.rows] == [job.test for job in jobs]

@@ -1,5 +1,7 @@
 """Walks of a small replicated server: what they do, find and leave alone."""
 
+import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,7 @@ from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.nemesis.aiming.packet_count import PacketCount
+from splitbrain.nemesis.aiming.tuning import REACTION_TIME
 from splitbrain.reports.effort import Effort
 
 WHOLE = Scene(writes=2, packets=2)
@@ -31,14 +34,50 @@ def test_only_new_packets_between_present_servers_count():
 
 
 @pytest.mark.parametrize(
+    ("ending", "sends", "triggers"),
+    [
+        ("broadcast", [("n1", "n2", 1), ("n1", "n3", 2)], True),
+        ("broadcast", [("n1", "n2", 1), ("n1", "n2", 2)], False),
+        ("broadcast", [("n1", "n2", 1), ("n1", "n3", REACTION_TIME + 1)], False),
+        ("response", [("n1", "n2", 1), ("n1", "n3", 2)], False),
+        ("response", [("n1", "c0", 1)], True),
+        ("response", [("n2", "c0", 1)], False),
+        ("response", [("c0", "n1", 1), ("n1", "c0", 2)], False),
+    ],
+)
+def test_only_a_reaction_to_a_peer_is_a_trigger(ending, sends, triggers):
+    count = PacketCount(needs_sends=True)
+    count.servers = dict.fromkeys(["n1", "n2", "n3"])
+    count.begin(1, ["n1", "n2"], 0, ending)
+    assert not count.hear("n2", "n1", 0)
+    assert [count.hear_send(*each) for each in sends][-1] == triggers
+    assert count.packets == [("n2", "n1")] * triggers
+
+
+@needs_tracer
+@pytest.mark.slow
+@pytest.mark.parametrize(("flaw", "verdict"), [("none", "valid"), ("old-term-commits", "invalid")])
+def test_three_triggers_produce_figure_8_in_a_c_server(flaw, verdict, tmp_path, real_data):
+    servers = real_data.parent / "servers"
+    if not (servers / "quorum.c").exists():
+        pytest.skip(f"{servers} has no quorum.c")
+    subprocess.run(["cc", "-w", "-o", tmp_path / "quorum", servers / "quorum.c"], check=True)
+    adapter = shutil.copy(servers / "quorum.py", tmp_path)
+    commit = Scene(ends_at="response")
+    scenes = [replace(commit, writes=1, stranded=16), Scene(ends_at="broadcast", packets=2), commit]
+    plan = Plan([], Outline("30s"), walk=scenes)
+    assert run(Test(adapter, options={"flaw": flaw}, plan=plan, keys=16, timeout="5s", seed=1)).grade == verdict
+
+
+@pytest.mark.parametrize(
     ("make", "message"),
     [
         (lambda: Scene(packets=0), "packets is 0: give a whole number"),
         (lambda: Scene(by="cut"), "choose among partition, kill, pause"),
         (lambda: walk("none", "whole"), "list of splitbrain.Scene"),
         (lambda: run(walk("none", WHOLE, servers=2)), "at least 3 servers"),
-        (lambda: run(Test("raft", world="local", plan=walk("none", WHOLE).plan)), "a walk needs the simulator"),
-        (lambda: run(walk("none", Scene(hides=True))), "are for nodes and services"),
+        (lambda: run(Test("raft", world="local", plan=walk("none", WHOLE).plan)), "--mode simulated"),
+        (lambda: run(walk("none", Scene(hides=True))), "`hides`"),
     ],
 )
 def test_a_walk_without_sense_is_refused(make, message):
