@@ -215,7 +215,7 @@ def test_a_run_that_may_have_lost_an_assertion_does_not_pass(tmp_path: Path, mon
 def test_a_start_that_fails_names_the_assertion_before_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "stillborn.py").write_text(STILLBORN)
     monkeypatch.syspath_prepend(tmp_path)
-    with pytest.raises(ContractError, match="before that, s1 broke “there are peers”"):
+    with pytest.raises(ContractError, match="before that, s1 violated “there are peers”"):
         run("stillborn:system", seed=1)
 
 

@@ -315,7 +315,7 @@ def test_containers_are_inspected_through_any_recipe(ssh: str, recipe: str) -> N
 def test_a_kill_that_destroys_is_refused_unless_the_cluster_may_be_lost(lines: list[str], reason: str) -> None:
     verb = "run --detach" if REDIS in lines[0] else "create"  # the other servers are not installed
     with containers(f"--name=db {lines[0]}", *lines[1:], verb=verb) as file:
-        with pytest.raises(UsageError, match=f"kill is refused: db {reason}.*give --disposable"):
+        with pytest.raises(UsageError, match=f"kill is refused: db {reason}.*pass --disposable"):
             families(file, faults="kill")
         assert (families(file), families(file, disposable=True)) == ({"pause"}, {"kill", "pause"})
 
@@ -348,7 +348,7 @@ def test_a_role_that_was_given_at_run_time_is_not_lost_by_the_default_faults() -
         with subprocess.Popen(command(f"run {file} --time 1h --rate 20 --clients 2"), stderr=subprocess.PIPE) as bench:
             until(lambda: docker("ps", "--quiet", "--filter=status=paused") or bench.poll() is not None, seconds=0.2)
             bench.send_signal(signal.SIGINT)
-            assert b"no kill in this run: copy got its role at run time by REPLICAOF" in bench.communicate()[1]
+            assert b"kill faults are disabled: copy got its role at run time by REPLICAOF" in bench.communicate()[1]
         record = read_record(LATEST)
         assert record is not None
         assert "kill" not in {effect.family for effect in record.effects}

@@ -284,7 +284,7 @@ def test_a_switch_that_ends_ends_the_run() -> None:
 def test_a_machine_that_cannot_do_it_says_why(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lacking = dataclasses.replace(SWITCHED, tools=("no-such-tool",))
     monkeypatch.setitem(network.KINDS, "namespaces", lacking)
-    with pytest.raises(UsageError, match=r"there is no no-such-tool here .*: use --network loopback"):
+    with pytest.raises(UsageError, match=r"no-such-tool not found .*: use --network loopback"):
         network_of("namespaces", ["a"], lambda _: None)
     with pytest.raises(UsageError, match="use --network loopback"):
         LocalWorld(example(network="namespaces"), deploy(2, None), system.fault_model)

@@ -115,7 +115,7 @@ CHANGES: dict[str, Callable[[Any], object]] = {
     "an attribute of own_attribute": own_attribute,
     "cached": lambda node: cached().append(1),
     "lately_cached": lambda node: lately_cached(1).update({len(lately_cached(1)): 1}),
-    r"calls \(around closure": closure(),
+    r"calls \(captured by closure": closure(),
 }
 
 

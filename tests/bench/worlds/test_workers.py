@@ -99,7 +99,7 @@ def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation(
     result = run(of("Crashing", clients=1))
     assert result, result.record.sentence
     assert [each.outcome for each in result.history.operations].count("info") == 1
-    assert "the process of client c0 has ended (1 time): its driver may have crashed" in result.record.warnings[0]
+    assert "the process of client c0 exited (1 time): its driver may have crashed" in result.record.warnings[0]
 
 
 @pytest.mark.slow
