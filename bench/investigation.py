@@ -116,7 +116,7 @@ class Investigation:
             return saved
         if saved.directory is not None:
             rmtree(saved.directory, ignore_errors=True)
-        return NotSaved("; ".join(saved.unwritten) or f"a repeat differed, and was {saved.grade}", saved.was_stopped)
+        return NotSaved("; ".join(saved.unwritten) or f"a rerun differed and was {saved.grade}", saved.was_stopped)
 
     def record(self, result: RunResult) -> None:
         """Remember the first run with each origin. A run that certainly shows a bug replaces a doubtful one."""
@@ -145,13 +145,13 @@ class Investigation:
     def progress_of_rerun(self, purpose: str) -> Watcher:
         """The progress function for the next rerun."""
         self._reruns += 1
-        phase = f"repeat {self._reruns}, {purpose}"
+        phase = f"rerun {self._reruns}, {purpose}"
         return lambda now: self.progress(Progress(phase, now.now, now.operations, KEEPS_FAILURE))
 
     def _run(self, test: Test, plan: Plan | None, watch: Watcher, purpose: str) -> RunResult:
         if self._is_localizing:
-            test, purpose = self._ending_early(test), f"to find the place, after {self.allowance.words}"
-        show = self.progress_of_rerun(purpose or "to see whether a choice of the search is the cause")
+            test, purpose = self._ending_early(test), f"to locate the trigger, after {self.allowance.words}"
+        show = self.progress_of_rerun(purpose or "to rule out a false alarm caused by the search")
 
         def progress(now: Progress) -> None:
             watch(now)

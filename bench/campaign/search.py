@@ -35,7 +35,7 @@ class Audience(Protocol):
     """Counts and shows the rows of a series. See `Series` in bench/cli/series.py."""
 
     runs: Path
-    seeds: int
+    seeds: int | None
     until_failure: bool
     has_failed: bool
     failure: Row | None
@@ -43,6 +43,8 @@ class Audience(Protocol):
 
     @property
     def count(self) -> int: ...
+    @property
+    def is_complete(self) -> bool: ...
     def tell(self, row: Row) -> None: ...
     def foretell(self, row: Row) -> None: ...
 
@@ -90,7 +92,7 @@ class Search:
 
     def _run(self) -> None:
         left = self._jobs()
-        if self._processes > 1 and self._series.seeds > 1 and kind_of_test(self._first.test).costly:
+        if self._processes > 1 and self._series.seeds != 1 and kind_of_test(self._first.test).costly:
             provenance_of(self._first.test)  # It tells of bad options and missing programs, as a first run would.
             self._in_workers(left)
             return
@@ -108,6 +110,8 @@ class Search:
 
     def _workers_pay_off(self) -> bool:
         """Whether workers would save more time than their start takes, judging by the seeds so far."""
+        if self._series.seeds is None:
+            return self._processes > 1
         done, left = self._series.count, self._series.seeds - self._series.count
         if min(self._processes, left) < 2:
             return False
@@ -184,5 +188,6 @@ class Search:
         PRESSES.hear()
         test, series = self._first.test, self._series
         name = series.tally.name_of(test.system)
-        self._progress.label = f"{name}, seed {test.seed + series.count} ({series.count + 1} of {series.seeds})"
-        return not self._here.interrupted and not series.has_failed
+        position = f"{series.count + 1} of {series.seeds}" if series.seeds else f"run {series.count + 1}"
+        self._progress.label = f"{name}, seed {test.seed + series.count} ({position})"
+        return not (self._here.interrupted or series.has_failed or series.is_complete)

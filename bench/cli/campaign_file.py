@@ -56,6 +56,17 @@ def read(path: Path, overrides: Mapping[str, Any] | None = None) -> Contents:
         raise UsageError(f"{path}: {error}") from None
 
 
+def is_campaign_file(name: str) -> bool:
+    """Whether the file describes a campaign. Cluster files are TOML too, but have neither of these keys."""
+    if not name.lower().endswith(".toml"):
+        return False
+    try:
+        data = tomllib.loads(Path(name).read_text(encoding="utf-8-sig"))
+    except (OSError, ValueError):
+        return False
+    return SYSTEM in data or TESTS in data
+
+
 def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents:
     tables = data.get(TESTS, [{}])
     if not isinstance(tables, list) or not tables or not all(isinstance(table, dict) for table in tables):

@@ -69,6 +69,10 @@ class LazyGroup(click.Group):
                 click.echo(ctx.get_help())
                 ctx.exit()
             args = [*args[1:], "--help"]
+        if args[0] not in COMMANDS and not args[0].startswith("-") and not ctx.resilient_parsing:
+            from .hints import command_hint  # Correct command lines do not need it.
+
+            ctx.fail(f"No such command {args[0]!r}. {command_hint(args[0], COMMANDS)}")
         name, command, rest = super().resolve_command(ctx, args)
         if name is not None and not ctx.resilient_parsing and {"--help", "--help-all"}.isdisjoint(rest):
             ctx.default_map = {name: defaults_for(name, rest, COMMANDS, _load)}
@@ -125,8 +129,21 @@ def _exit_code(arguments: Sequence[str], witnesses: list[Callable[[], object]]) 
         code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False, obj=witnesses)
     except click.ClickException as error:
         with suppress(OSError):
-            error.show()
+            _with_hint(error).show()
         return BAD_INPUT
     except click.Abort as error:
         raise (error.__cause__ if isinstance(error.__cause__, KeyboardInterrupt) else KeyboardInterrupt()) from None
     return code if isinstance(code, int) else 0
+
+
+def _with_hint(error: click.ClickException) -> click.ClickException:
+    """Click suggests options by spelling alone, so it offers --keys for --nodes."""
+    from .hints import option_hint
+
+    if isinstance(error, click.NoSuchOption) and error.ctx is not None:
+        hint = option_hint(error.option_name, error.ctx.command, _load)
+        return click.UsageError(f"No such option {error.option_name!r}. {hint}".rstrip(), error.ctx)
+    if isinstance(error, click.MissingParameter) and error.ctx is not None and error.ctx.info_name == "run":
+        hint = "Pass a Python file, a name from `splitbrain list`, or `maelstrom` with --bin."
+        return click.UsageError(f"{error.format_message()} {hint}", error.ctx)
+    return error

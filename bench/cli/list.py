@@ -27,10 +27,22 @@ from ..exits import SEVERITY, VALID
 from . import completion
 from .common_options import runs_dir
 from .help import Command
+from .hints import LISTS, closest
 from .json_output import Document, Output, json_option
 from .terminal import show, shown_path, width
 
-KINDS = ("systems", "options", "workloads", "faults", "models", "levels", "checkers", "bugs", "runs")
+SUMMARIES = {
+    "systems": "systems to run, with descriptions",
+    "options": "options for -o (requires a SYSTEM)",
+    "workloads": "workloads for --workload",
+    "faults": "all faults for --faults",
+    "models": "models for check --model",
+    "levels": "consistency levels for check --level",
+    "checkers": "checkers and what they detect",
+    "bugs": "planted bugs for --bug",
+    "runs": "saved runs, failures first",
+}
+KINDS = tuple(SUMMARIES)
 
 NARROWEST = 40
 """The fewest characters in a line of a table's last column."""
@@ -43,6 +55,17 @@ ORIGINS = {
 }
 
 
+class Kind(click.Choice):  # type: ignore[type-arg]  # It is not generic in click 8.1.
+    """A choice that suggests `faults` for `nemeses`."""
+
+    def convert(self, value: str, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        if value not in KINDS:
+            meant = f"options {value}" if catalogue.bundled(value) else closest(value, KINDS, LISTS)
+            hint = f" Did you mean `splitbrain list {meant}`?" if meant else ""
+            self.fail(f"{value!r} is not one of {', '.join(KINDS)}.{hint}", param, ctx)
+        return value
+
+
 @click.command(
     cls=Command,
     examples=(
@@ -52,16 +75,19 @@ ORIGINS = {
         "splitbrain list runs",
     ),
 )
-@click.argument("kind", type=click.Choice(KINDS))
+@click.argument("kind", type=Kind(KINDS), required=False, metavar="[KIND]")
 @click.argument("system", required=False, shell_complete=completion.systems)
 @runs_dir
 @json_option
-def command(kind: str, system: str | None, runs_dir: Path) -> Output:
+def command(kind: str | None, system: str | None, runs_dir: Path) -> Output:
     """List systems, options, workloads, faults, models, levels, checkers, bugs or saved runs.
 
     Without arguments, prints an overview. Pass SYSTEM to list only its bugs, workloads or options; the options include
     the settings for connecting to a running cluster. Runs are sorted with failures first, then newest first.
     """
+    if kind is None:
+        kinds = overview()
+        return VALID, lambda: {"kind": "list", "of": "kinds", "items": kinds}
     if system is None and kind == "options":
         raise UsageError("listing options requires a system, as in: splitbrain list options etcd")
     if system is not None and kind not in ("options", "bugs", "workloads"):
@@ -81,6 +107,18 @@ def command(kind: str, system: str | None, runs_dir: Path) -> Output:
     else:
         items = names(kind)
     return VALID, lambda: {"kind": "list", "of": kind, "items": items}
+
+
+def overview() -> list[Document]:
+    """Show the names that a first run needs, and return the kinds of lists as items."""
+    groups = {"Bundled systems": catalogue.SYSTEMS, "Real databases": DATABASES, "Fault types": KINDS_OF_FAULTS}
+    for heading, members in groups.items():
+        show([Line(heading, "strong")])
+        echo([("", ", ".join(members))])
+        click.echo()
+    show([Line("More lists", "strong")])
+    echo([(f"  splitbrain list {kind}", summary) for kind, summary in SUMMARIES.items()])
+    return [{"name": kind, "summary": summary} for kind, summary in SUMMARIES.items()]
 
 
 def names(kind: str) -> list[Document]:

@@ -38,6 +38,8 @@ def defaults_for(
         _require_known(main, known, f"{path}: [tool.splitbrain]", tables=names)
     if name not in TESTING:
         main = {key: value for key, value in main.items() if key in SHARED}
+    if name == "run":
+        main.pop("for", None)  # It is the length of a campaign, and was before `run` had this option.
     offered = {key: value for key, value in {**main, **own}.items() if key in options}
     taken = _not_overridden(offered, options, name, arguments)
     defaults = {str(options[key].name): _value(options[key], key, value, path) for key, value in taken.items()}

@@ -1,5 +1,6 @@
 """`splitbrain run`"""
 
+import shlex
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -9,6 +10,7 @@ import click
 from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
+from splitbrain.errors import UsageError
 from splitbrain.reports.summary import Line
 from splitbrain.support.interrupts import PRESSES
 
@@ -24,16 +26,18 @@ from ..campaign.showing.words import last_line
 from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import place
+from ..driving.replay_command import duration
 from ..exits import BAD_INPUT, worst
 from ..run import RunResult
 from . import completion
+from .campaign_file import is_campaign_file
 from .commands import keep_failing
 from .common_options import draw_seed, runs_dir, shrinking
 from .explain import explain_run
 from .help import COMMON_OF_TESTS, OF_TESTS, Command
 from .jobs import jobs, jobs_option
 from .json_output import Document, Output, json_option, result_document, tally_document
-from .option_types import number
+from .option_types import length, number
 from .project_defaults import isolation
 from .result_files import WRITTEN, require_folder, written
 from .run_options import Requested, run_options
@@ -51,7 +55,7 @@ SEARCHED: Final = 1000
     cls=Command,
     examples=(
         "splitbrain run registers.py --until-failure",
-        "splitbrain run registers.py --seeds 100 --junit results.xml",
+        "splitbrain run registers.py --for 5m --junit results.xml",
         "splitbrain run raft --bug reads-locally --until-failure",
         "splitbrain run etcd --faults kill,partition --time 30s",
     ),
@@ -68,6 +72,7 @@ SEARCHED: Final = 1000
     "--seeds",
     help=f"Number of runs, with consecutive seeds starting at --seed. [default: 1; with --until-failure {SEARCHED}]",
 )
+@length("--for", help="Run consecutive seeds for this much wall-clock time, then finish the runs in progress.")
 @click.option("--until-failure", is_flag=True, help="Stop at the first run that is invalid or crashes, and explain it.")
 @click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML.")
 @jobs_option()
@@ -86,6 +91,7 @@ def command(
     shrink_seconds: float,
     requested: Requested,
     runs_dir: Path,
+    **reserved_words: int | None,
 ) -> Output:
     """Run a workload against SYSTEM while injecting faults, and check the history.
 
@@ -93,15 +99,22 @@ def command(
     pass a compose file or a cluster file (.toml). With --mode simulated, the services of a compose file are started in
     the simulator.
     """
+    time_limit = reserved_words["for"]
+    if seeds and time_limit:
+        raise UsageError("--seeds and --for are mutually exclusive: pass only one")
+    if is_campaign_file(system):
+        raise UsageError(f"{system} is a campaign file: use `splitbrain campaign {shlex.quote(system)}`")
+    if not seeds and not time_limit:
+        seeds = SEARCHED if until_failure else 1
     test = requested.test(system, draw_seed() if seed is None else seed)
     if catalogue.is_simulated_compose_file(test.system, test.world):
         _announce_services(test)
     drawn = " (random)" if seed is None else ""
-    if (seeds or 1) == 1 and not until_failure and not requested.coverage and junit is None:
+    if seeds == 1 and not until_failure and not requested.coverage and junit is None:
         result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
         return result.exit_code, lambda: result_document(result)
     require_folder(junit)
-    series = Series(test.system, runs_dir, seeds or (SEARCHED if until_failure else 1), until_failure)
+    series = Series(test.system, runs_dir, seeds, until_failure, time_limit)
     keep_failing(lambda: series.has_failed or series.tally.failures)
     kept = run_many(requested.job(test), series, drawn)
     failure: Document | None = None
@@ -114,7 +127,7 @@ def command(
             show([*row_lines(replace(series.failure, warnings=aftermath.notes))])
     with PRESSES.held():
         show([last_line(series.tally, series.seconds)])
-        interrupted = series.failure is None and series.count < series.seeds
+        interrupted = series.failure is None and not series.is_complete
         stored = junit is None or written(junit, partial(_junit, test.system, series.tally, interrupted))
     code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
     return code, lambda: {"kind": "series", **tally_document(series.tally, _place_of), "failure": failure}
@@ -153,7 +166,8 @@ def run_one(
 def run_many(job: Job, series: Series, drawn: str) -> RunResult | None:
     """Run a test with the seeds of the series, and keep the runs that do not pass. Returns `last_failure`."""
     name = series.tally.name_of(job.test.system)
-    announce(f"running {name}, {series.seeds} seeds from {job.test.seed}{drawn}")
+    extent = f" for {duration(series.time_limit)}," if series.time_limit else f", {series.seeds}"
+    announce(f"running {name}{extent} seeds from {job.test.seed}{drawn}")
     search = None
     aftermath = Aftermath("the search", lambda: series.tally.failures)
     with reporter(name) as progress, aftermath, suppress(KeyboardInterrupt):

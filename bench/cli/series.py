@@ -14,6 +14,7 @@ from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import UNWEIGHED
 from splitbrain.reports.names import verdict_label
 from splitbrain.reports.summary import TONES, Line
+from splitbrain.support.units import SECOND
 
 from ..campaign.counting.tally import Tally
 from ..campaign.running.early_verdicts import early_sentence, is_certain
@@ -38,7 +39,10 @@ class Series:
     failed, and `has_failed` is set as soon as any test has failed, so that no further test begins.
     """
 
-    def __init__(self, system: str, runs: Path, seeds: int, until_failure: bool) -> None:
+    def __init__(
+        self, system: str, runs: Path, seeds: int | None, until_failure: bool, time_limit: int | None = None
+    ) -> None:
+        self.time_limit = time_limit
         self.seeds = seeds
         self.tally = Tally(keep=3, names={system: declared_name(system)})
         self.failure: Row | None = None
@@ -62,8 +66,15 @@ class Series:
         return monotonic() - self._begun
 
     @property
+    def is_complete(self) -> bool:
+        """Whether all seeds have run, or at least one has and the time limit (nanoseconds) has passed."""
+        if self.time_limit is None:
+            return self.count == self.seeds
+        return self.count > 0 and self.seconds >= self.time_limit / SECOND
+
+    @property
     def exit_code(self) -> int:
-        return worst([*self.tally.codes, *([NOT_A_PASS] if self.count < self.seeds else [])])
+        return worst([*self.tally.codes, *([] if self.is_complete else [NOT_A_PASS])])
 
     def tell(self, row: Row) -> None:
         """Take a test that is over, and show it as soon as all before it were. Raises ContractError if none starts."""

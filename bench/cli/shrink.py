@@ -155,7 +155,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     history = load(path / HISTORY)
     _, workload = resolve(test)
     with reporter(f"shrinking the history of {test.system}") as progress:
-        progress(Progress("checking", 0, len(history)))
+        progress(Progress("judging", 0, len(history)))
         *_, judged = judging(history, workload.checkers, budget, requested=True)
     small = smallest(judged.verdicts)
     if small is None:

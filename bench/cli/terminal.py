@@ -143,7 +143,8 @@ class Reporter:
         of = f", {counted(progress.operations, 'operation')}" if progress.operations else ""
         waits = f" ({progress.waits})" if progress.waits else ""
         seconds = time.monotonic() - self._since
-        return f"{progress.phase}{of}{f', for {seconds:.0f} s' if seconds >= 1 else ''}{waits}"
+        phase = "checking" if progress.phase == "judging" else progress.phase
+        return f"{phase}{of}{f', for {seconds:.0f} s' if seconds >= 1 else ''}{waits}"
 
 
 @contextmanager

@@ -206,11 +206,24 @@ def link_latest(runs: Path, directory: Path | None) -> None:
         fresh.replace(link)
 
 
-def _move_aside(copy: Path) -> None:
+def permanent_path(directory: Path, runs: Path) -> Path:
+    """A path that still leads to this run after `runs/latest` is repointed."""
+    link = runs / LATEST
+    if link.is_symlink() or directory.resolve() != link.resolve():
+        return directory.resolve() if directory.is_symlink() else directory
+    moved = _move_aside(link)
+    link_latest(runs, moved)
+    return moved or directory
+
+
+def _move_aside(copy: Path) -> Path | None:
     """CI artifacts follow links, so `latest` arrives as a copy of a run. It may be the only copy, and is kept."""
     places = (_numbered(copy.parent / "downloaded" / "run", number) for number in count(1))
     with suppress(OSError):
-        os.renames(copy, next(each for each in places if not each.exists()))
+        free = next(each for each in places if not each.exists())
+        os.renames(copy, free)
+        return free
+    return None
 
 
 def _pointed_at(file: Path) -> Path | None:
