@@ -95,4 +95,4 @@ class _Stats(Struct, frozen=True):
 
 
 stats: Checker = _Stats()
-"""The checker that counts. `unknown` for a vacuous history."""
+"""A checker that counts operations. It returns `unknown` if too few succeeded to test anything."""

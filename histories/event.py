@@ -8,9 +8,9 @@ from .operation import Outcome, Value
 
 
 class Invocation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """A process asks for `f` on `key` with `input`. Recorded before anything is sent.
+    """A process invokes `f` on `key` with `input`. Recorded before anything is sent.
 
-    `operation` numbers the invocations of one history from 0. `time` is in nanoseconds of the world's clock.
+    `operation` numbers the invocations of one history from 0. `time` is in nanoseconds on the run's clock.
     """
 
     operation: int
@@ -23,7 +23,7 @@ class Invocation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class Completion(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """The answer to the invocation of the same `operation` number, recorded after it arrived."""
+    """The response to the invocation with the same `operation` number, recorded after it arrived."""
 
     operation: int
     process: int
@@ -36,8 +36,8 @@ class Completion(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 class NemesisEvent(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """A fault began (`start`), ended (`stop`), or everything was healed (`heal`).
 
-    `unit` is the number of the fault in the run's plan (None for `heal`), `fault` its family, `targets` the nodes it
-    hit, `detail` one short phrase for people.
+    `unit` is the number of the fault in the run's fault schedule (None for `heal`), `fault` its type, `targets` the
+    nodes it hit, `detail` a short description.
     """
 
     what: str

@@ -5,10 +5,10 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 
 Value: TypeAlias = "bool | int | float | str | tuple[Value, ...] | None"
-"""What keys, inputs and outputs are made of. A JSON list is read as a tuple, so that every value can be hashed."""
+"""The type of keys, inputs and outputs. JSON lists become tuples, so that every value is hashable."""
 
 Outcome = Literal["ok", "fail", "info"]
-"""`ok`: the system answered. `fail`: it certainly did not take effect. `info`: unknown, now, later or never."""
+"""`ok`: completed. `fail`: definitely did not take effect. `info`: may take effect at any time, or never."""
 
 
 BY_KEY: Final = "#by-key"
@@ -34,9 +34,9 @@ _LOCKS: Final = frozenset(("acquire", "release", *ACQUIRES.split(), *RELEASES.sp
 class Operation(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """One operation of a history.
 
-    `call` and `return_` are positions in the order of the history's events: operation a precedes b in real time
-    exactly if `a.return_ is not None and a.return_ < b.call`. `return_` is None when the outcome is unknown, also if
-    a completion saying so was recorded. `invoked` and `completed` are times in nanoseconds of the world's clock, for
+    `call` and `return_` are positions in the order of the history's events: operation a precedes b in real time if and
+    only if `a.return_ is not None and a.return_ < b.call`. `return_` is None when the outcome is unknown, even if a
+    completion saying so was recorded. `invoked` and `completed` are times in nanoseconds on the run's clock, for
     display only.
     """
 

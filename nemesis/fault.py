@@ -30,18 +30,18 @@ TRIGGER_TIMES: Final = ("after", "wait")
 class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
     """An event that begins or ends a fault: `Trigger(moment="role", type="leader", n=2)` is the second election.
 
-    The manual's page on faults lists the moments, and what `type` selects for each of them.
+    The fault reference lists the events, and what `type` selects for each of them.
 
     Args:
         moment: The kind of event, such as `invoke`, `role`, `after_send` or `sync_done`.
         type: Counts only events of this operation, role, message class or crash point. Empty counts all.
         n: The trigger fires at the n-th matching event.
         after: Events before this time do not count.
-        node: Counts only events at these nodes: names joined by commas, `primaries` (a server that leads at that
-            moment), `followers`, `unit:3` (the servers that fault 3 hit) or `others:3`. Empty counts all.
-        follows: The number of another fault. Only events after its start count. The moments `start` and `stop` are the
+        node: Counts only events at these nodes: comma-separated names, `primaries` (the current leaders), `followers`,
+            `unit:3` (the servers that fault 3 hit) or `others:3`. Empty counts all.
+        follows: The number of another fault. Only events after its start count. The events `start` and `stop` are the
             start and the end of that fault.
-        wait: The time between the event and the start of the fault. The moments `outage`, `failover` and `return` use
+        wait: The time between the event and the start of the fault. The events `outage`, `failover` and `return` use
             only this field and `follows`.
     """
 
@@ -66,38 +66,38 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
 
 
 class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
-    """One fault of a plan: `Fault(family="kill", on="leader", at="1s", lasts="2s")`.
+    """One entry in a fault schedule: `Fault(family="kill", on="leader", at="1s", lasts="2s")`.
 
-    A fault's targets are chosen only when it begins. Give times as `"3s"` or as a timedelta; the fields then hold
-    nanoseconds. The manual's page on faults lists the families, the targets and the shapes.
+    A fault's targets are chosen only when it begins. Pass times as `"3s"` or as a timedelta; the fields then hold
+    nanoseconds. The fault reference lists the types, targets and shapes.
 
     Args:
-        unit: The number of the fault, from 0. By default it is the fault's position in the plan.
-        family: The kind of fault, such as `partition` or `kill`.
+        unit: The number of the fault, from 0. By default it is the fault's position in the schedule.
+        family: The fault type, such as `partition` or `kill`.
         at: When the fault begins: a time since the start, or a trigger.
         lasts: How long the fault lasts, unless `until` ends it earlier.
-        on: The servers that it hits, such as `one`, `leader` or `s1,s2`. `A > B` selects the links from A to B.
-        shape: For a partition, which links are cut. For faults of messages and packets, `requests`, `replies` or
-            `servers`; empty means all traffic. For faults of clocks, `ahead` or `behind`; empty means either.
-        rate: The probability for each message or packet. For `clock.drift`, the largest error (0.01 is one percent).
-            For `cpu.slow`, the share of time in which a server is stopped. For `links.hold`, the share of connections
-            (0 means all). For `power` in the simulator, 1 loses all unsynced data.
-        delay: The largest extra delay of a message or its duplicate, or the delay of packets. For `clock.jump`, the
-            largest jump. For `clients.timeout`, the timeout. For `power`, how long the disk stalls before the server
+        on: The target servers, such as `one`, `leader` or `s1,s2`. `A > B` selects the links from A to B.
+        shape: For a partition, which links are cut. For message and packet faults, `requests`, `replies` or `servers`;
+            empty means all traffic. For clock faults, `ahead` or `behind`; empty means either.
+        rate: The probability for each message or packet. For `clock.drift`, the maximum error (0.01 is one percent).
+            For `cpu.slow`, the fraction of time in which a server is stopped. For `links.hold`, the fraction of
+            connections (0 means all). For `power` in the simulator, 1 loses all unsynced data.
+        delay: The maximum extra delay of a message or its duplicate, or the delay of packets. For `clock.jump`, the
+            maximum jump. For `clients.timeout`, the timeout. For `power`, how long the disk stalls before the server
             stops. For `idle`, the time that is skipped. For `old-messages`, the interval at which any earlier messages,
             even lost ones, are delivered across partitions.
         jitter: How much the delay of packets varies, in both directions.
         bandwidth: Bytes per second. For `links.hold`, the speed at which held data is released (0 means at once).
-        type: Limits a fault of messages to one message class. For `admin`, the name of the operation; empty chooses
-            one. For a fault of requests, the first words of their kind, such as `POST /orders`; `*` chooses one.
+        type: Limits a message fault to one message class. For `admin`, the name of the operation; empty chooses one.
+            For a request fault, a prefix of the request, such as `POST /orders`; `*` chooses one.
         until: A trigger that ends the fault.
-        by: The time at which the fault ends at the latest, and after which its trigger no longer fires. 0 means the
-            heal.
+        by: The time at which the fault ends at the latest, and after which its trigger no longer fires. 0 means the end
+            of fault injection.
         outage: Whether the fault is an outage. An outage begins once clients are served, postpones the other faults,
             and ends after a failover, or after `lasts` at the latest.
-        linger: The least time that an outage continues after the failover. With 0, it continues for all of `lasts`.
+        linger: The minimum time that an outage continues after the failover. With 0, it continues for all of `lasts`.
         timeout: A longer timeout for the operations that are invoked during the fault. For `patient-clients`, every
-            second client waits this long, and no answer is required.
+            second client waits this long, and no response is required.
     """
 
     unit: int = UNNUMBERED
@@ -161,12 +161,12 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
 
     @property
     def after_heal(self) -> bool:
-        """Whether it stops servers after the heal."""
+        """Whether it stops servers after the fault phase."""
         return isinstance(self.at, Trigger) and self.at.moment == "served"
 
     @property
     def is_plain_delay(self) -> bool:
-        """Whether it delays one request or answer, on any link, by a given time."""
+        """Whether it delays one request or response, on any link, by a given time."""
         return self.family == "requests.delay" and self.on == "all" and bool(self.delay) and not self.rate
 
     @property
@@ -227,13 +227,15 @@ class Place(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """A fault with its resolved targets, as it was carried out.
+    """An injected fault with its resolved targets.
 
-    `nodes` are the nodes killed, paused, slow or limited, or whose clocks go wrong; `grudge` the directed links that
-    drop, `(src, dst)`; faults of messages and packets act on `grudge` too. `chosen` are the nodes that were aimed at.
-    `amounts` are, for each of `nodes`, how much faster its clock runs (parts per billion) or how far it steps
-    (nanoseconds). `operation` and `input` are what an administrative operation asks for. `downgraded` says what the
-    fault model made of a fault beyond it ("" if nothing).
+    Attributes:
+        nodes: The nodes that were killed, paused, slowed, limited or clock-skewed.
+        grudge: The directed `(src, dst)` links affected by a partition, message fault or packet fault.
+        chosen: The nodes that were targeted.
+        amounts: For each of `nodes`, its clock drift (parts per billion) or clock jump (nanoseconds).
+        operation: The name of an administrative operation, whose argument is `input`.
+        downgraded: How a fault outside the fault model was weakened, or "".
     """
 
     fault: Fault
@@ -252,16 +254,18 @@ class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class Effect(msgspec.Struct, kw_only=True, gc=False):
-    """What one unit did: how often it mattered, and to what.
+    """The observed effect of one fault.
 
-    `count` is the number of messages or packets dropped, delayed, kept back or duplicated, of nodes killed, stopped or
-    whose clocks went wrong, or of administrative operations that were answered ok; of milliseconds that slow nodes
-    stood still in all, of processes whose open files were limited, and of syncs and writes that failed. A unit with
-    count 0 had no effect. `detail` names the targets in one phrase. `packets` says that packets were counted instead of
-    messages. `moot` says that there was nothing that it could have had an effect on. `seen` has the symptoms in
-    words, where a fault is known only by them; `count` is then the number of servers that showed one.
-    `writes` names the sequence of writes that a kill has cut short, and `place` the point at which a fault began.
-    `losses` are the files of real programs that have lost unsynced changes.
+    Attributes:
+        count: Depending on the fault, the number of affected messages, packets, nodes or processes, successful
+            administrative operations, failed syncs and writes, or total milliseconds suspended. 0 means no effect.
+        detail: A short description of the targets.
+        packets: Whether packets were counted instead of messages.
+        moot: Whether there was nothing for the fault to affect.
+        seen: The symptoms of a fault that is only observed indirectly. `count` is then the number of affected servers.
+        writes: The write sequence that a kill interrupted.
+        place: The crash point or location at which the fault began.
+        losses: The files of external programs that lost unsynced changes.
     """
 
     unit: int

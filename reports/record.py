@@ -99,18 +99,22 @@ class Liveness(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """One run, judged.
+    """The stored summary of a checked run. Times are nanoseconds on the run's clock; reports show `started_at` as 0.
 
-    `facts` are the test's parameters in display order (system, bug, workload, faults, seed, clients, …). `command` is
-    the one command that shows the run again, `again` says what that command promises ("replays it exactly" or "runs
-    the same test again"). Times are nanoseconds of the world's clock, of which `started_at` is shown as 0. `event_log`
-    is the rolling hash, "" where the world has none. `clients` is the number of client threads: process p belongs to
-    thread p % clients; 0 where that is not known. `beyond` says what a history that is not linearizable still is.
-    `waited` is for how long faults had to wait until clients were served again. `story` says what led to a violation,
-    where that is known. `tested` is None in runs that were stored without it. `objection` is the grade that the run
-    has even if every answer is right, with its reason. `assertions` are those that the servers wrote. `place`
-    says at which point of its work a server had to be stopped for the failure, if that is known. `carried_on` says
-    what came of the search for a wrong answer after a broken invariant, in a shrunk run.
+    Attributes:
+        facts: The test parameters in display order.
+        command: The command that reproduces the run.
+        again: How faithfully that command reproduces it.
+        event_log: A rolling hash of all events, or "" if the mode has none.
+        clients: The number of client threads, or 0 if unknown. Process p belongs to thread p % clients.
+        beyond: The weaker guarantees that a non-linearizable history still satisfies.
+        waited: How long faults were postponed until clients were served again.
+        story: The events that led to a violation, if known.
+        tested: What the run exercised. None for runs stored without it.
+        objection: The verdict and reason that apply even if every response is correct.
+        assertions: The assertions that the servers reported.
+        place: The crash point or race location that the failure requires, if known.
+        carried_on: In a shrunk run, the result of searching for a client-visible violation after a broken invariant.
     """
 
     grade: Grade
@@ -139,10 +143,10 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     unserved_majority: tuple[str, ...] = ()
     """The servers that formed a connected majority during a partition, and served no client."""
     cut_short: bool = False
-    """Whether the run was interrupted. If it had failed by then, that is its grade."""
+    """Whether the run was interrupted. If it had failed by then, that is its verdict."""
     doubts: tuple[Doubt, ...] = ()
     ignored: tuple[str, ...] = ()
-    """Those of the `warnings` that say why a failure does not count. They are always printed."""
+    """The `warnings` that explain why a failure is ignored. They are always printed."""
     server_count: int = 0
     """0 in runs that releases up to 0.7 stored."""
 
@@ -155,7 +159,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
         return sum(effect.started is not None for effect in self.effects)
 
     def absences(self, effects: Iterable[Effect]) -> list[Effect]:
-        """Those of the effects that began after the heal, and no later than the first request that was not served."""
+        """The effects that began after the fault phase, and no later than the first unserved request."""
         healed, since = self.healed_at, self.liveness.since
         if healed is None or since is None:
             return []
@@ -172,7 +176,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
         return COMMAND_LABELS.get(self.again, f"This {self.again}")
 
     def size(self, operations: int) -> Size:
-        """The size of the run, whose history has so many operations."""
+        """The size of the run, given the number of operations in its history."""
         return Size(operations, self.faults_begun, self.servers)
 
     def __repr__(self) -> str:

@@ -13,18 +13,18 @@ with 254. A `ContractError` in mid-run is a finding instead: the run is graded `
 
 
 class SplitbrainError(Exception):
-    """Base of all errors raised on purpose."""
+    """The base class of Splitbrain's exceptions."""
 
 
 class UsageError(SplitbrainError):
-    """An argument names something that does not exist, or cannot be used as asked."""
+    """An argument is invalid, or names something that does not exist."""
 
 
 class HistoryError(SplitbrainError):
-    """A history cannot be read, or breaks a rule that every history keeps.
+    """A history is unreadable or malformed.
 
-    `path` and `line` (counted from 1) say where, when they are known. In `reason`, which may quote what is in a file,
-    everything unprintable is escaped, and what is too long is cut.
+    `path` and `line` (from 1) locate the problem, if known. `reason` may quote the file, with unprintable characters
+    escaped and long text truncated.
     """
 
     def __init__(self, reason: str, path: str | None = None, line: int | None = None) -> None:
@@ -59,7 +59,7 @@ class AnswerError(OperationError):
 
 
 class ContractError(SplitbrainError):
-    """Code of a system under test broke the node contract (systems/node.py)."""
+    """The system under test, its adapter or its workload violated the interface that Splitbrain expects."""
 
 
 class WorldError(SplitbrainError):

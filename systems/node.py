@@ -25,18 +25,19 @@ from splitbrain.histories.operation import Outcome, Value
 
 @dataclass_transform(frozen_default=True, field_specifiers=(msgspec.field,))
 class Message(msgspec.Struct, frozen=True, array_like=True, tag=True, gc=False):
-    """Base of everything that is sent or stored.
+    """The base class for messages and stored records.
 
-    Fields are int (64-bit), float, bool, None, str, bytes, tuples of such, or further messages. A field of the type
-    `Message` holds any message, and one of the type `Value` any plain value. Anything mutable is refused when the world
-    starts, since two nodes would share it.
+    Fields may be int (64-bit), float, bool, None, str, bytes, other messages, or tuples of these. A `Message` field
+    holds any message, and a `Value` field any plain value. Mutable types are rejected at startup, because sender and
+    receiver would share them.
     """
 
 
 class Storage(Protocol):
-    """A node's durable store: string keys, values as in a message field.
+    """A node's durable key-value store. Keys are strings, and values have the same types as message fields.
 
-    Writes are visible to the node at once, and survive a kill once a later `sync` has finished.
+    It has the methods `get(key, default)`, `put(key, value)`, `delete(key)`, `keys(prefix)` and `sync()`. Writes are
+    visible immediately, but are only guaranteed to survive a kill after `sync` completes.
     """
 
     def get(self, key: str, default: object = None) -> object: ...
@@ -56,12 +57,12 @@ class Context(Protocol):
 
     @property
     def epoch(self) -> int:
-        """How many times the node was started before. A name built of id, epoch and a counter is never used twice."""
+        """The number of earlier starts of this node. Combine `id`, `epoch` and a counter for a unique identifier."""
         ...
 
     @property
     def now(self) -> int:
-        """The node's clock, nanoseconds. It may drift, and steps only where the fault model lets clocks jump."""
+        """The node's clock in nanoseconds. It may drift, and jumps only if the fault model allows it."""
         ...
 
     @property
@@ -71,26 +72,26 @@ class Context(Protocol):
 
     @property
     def storage(self) -> Storage:
-        """The data that survives a kill."""
+        """The node's durable storage."""
         ...
 
     def send(self, dst: str, msg: Message) -> None:
-        """Send to a node by name; it may be lost, delayed, duplicated or overtaken."""
+        """Send a message to the named node. It may be lost, delayed, duplicated or reordered."""
         ...
 
     def set_timer(self, name: str, delay: int, *args: Value) -> None:
         """Call `on_timer_<name>(ctx, *args)` once, after `delay` nanoseconds; replaces a timer of the same name.
 
-        The delay is measured by the node's clock: it follows its drift, but not its steps.
+        The delay is measured by the node's clock: it follows its drift, but not its jumps.
         """
         ...
 
     def cancel_timer(self, name: str) -> None:
-        """Forget a timer; no error if there is none."""
+        """Cancel a timer, if it is set."""
         ...
 
     def complete(self, op: Invocation, outcome: Outcome, output: Value = None, error: str | None = None) -> None:
-        """Client nodes: answer the operation. Only the first answer counts, and none after the operation's deadline."""
+        """On a client node, complete the operation. Repeated calls and calls after its timeout are ignored."""
         ...
 
     def log(self, text: str) -> None:
@@ -98,35 +99,41 @@ class Context(Protocol):
         ...
 
     def sub(self, name: str) -> "Context":
-        """The context of the nested node `self.subnodes[name]`: own storage prefix, timers and message namespace."""
+        """The context for `self.subnodes[name]`, with its own storage prefix, timers and message namespace."""
         ...
 
     @property
     def outer(self) -> "Context":
-        """The context of the node around this nested one, for calling one of its methods."""
+        """The parent node's context, for calling its methods from a nested node."""
         ...
 
 
 class Node:
-    """Base of all nodes. Subclasses add handlers; see the module's text."""
+    """The base class for protocol nodes: single-threaded state machines that react to messages and timers.
+
+    Define `on_Ping(self, ctx, src, msg)` to handle the message class `Ping`, and `on_timer_retry(self, ctx, *args)` to
+    handle the timer `retry`. Each handler runs to completion before the next begins. Use `ctx` for all communication,
+    time and randomness, and do not start threads. Keep state in picklable attributes, and never store `ctx`.
+    """
 
     subnodes: Mapping[str, "Node"] = {}
-    """Nested nodes by name, set per instance, in its constructor, by a node that has some. Their messages reach the
-    node of the same nested name at the destination; they are started, and killed, with the node around them."""
+    """Nested nodes by name, set in the constructor. Their messages go to the nested node with the same name at the
+    destination. They start and are killed with their parent.
+    """
 
     def start(self, ctx: Context) -> None:
-        """Called at first boot and after every restart, with memory fresh and storage as it survived.
+        """Called at first boot and after every restart, on a new instance with the surviving storage.
 
-        Nested nodes are started before the node that holds them.
+        Nested nodes start before their parent.
         """
 
     def role(self) -> str:
-        """What the node believes itself to be at this moment ("primary", "leader"), for selectors and reports."""
+        """The node's own view of its role, such as "primary" or "leader". Used for fault targets and reports."""
         return ""
 
 
 class ClientNode(Node):
-    """A node that carries out the operations of the workload, one at a time."""
+    """A node that performs the workload's operations, one at a time."""
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
         """Begin the operation; call `ctx.complete(op, …)` from this or a later handler."""

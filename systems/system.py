@@ -34,7 +34,7 @@ def everyone(servers: int) -> int:
 
 
 def minority(servers: int) -> int:
-    """As many as can be missing from a majority: none of one or two, one of three, two of five."""
+    """The largest minority of a group: 0 of one or two servers, 1 of three, 2 of five."""
     return max(0, (servers - 1) // 2)
 
 
@@ -50,32 +50,32 @@ def one_or_minority(servers: int) -> int:
 
 @dataclass(frozen=True)
 class Tolerance:
-    """The faults that the servers of one group promise to survive: `Tolerance(kill=1, pause=1)`.
+    """The faults that one group of servers must tolerate: `Tolerance(kill=1, pause=1)`.
 
-    The default faults stay within the tolerance. Instead of a number of servers you can give a function of the group's
+    The default faults stay within the tolerance. Instead of a number of servers you can pass a function of the group's
     size, as in `crash=minority`. Servers that are crashed, removed or without a disk also count as killed, so `kill`
     must allow them too.
 
     Args:
         kill: Number of servers that may be down at the same time, and restart later.
         pause: Number of servers that may be paused at the same time.
-        cut: Whether partitions are allowed, and lost, late, duplicated and reordered messages.
+        cut: Whether partitions are allowed, and lost, delayed, duplicated and reordered messages.
         crash: Number of servers that may stop permanently. A server that has lost its disk counts as one of them.
         lose: Number of disks that may be lost in a run. If the fault model has `spare_disk`, the number that may be
             lost at the same time.
-        reorder: Whether a kill may keep any subset of the unsynced writes. Otherwise it keeps only a prefix.
-            For a simulated database it allows the fault `disk.reorder`, and lets each power failure leave zeros in
-            place of any appended data, and reorder the changes of file names, as Btrfs does.
-        torn: Whether the last write that survives a kill may be incomplete. For a simulated database it allows
-            the fault `disk.torn`. Its fault `power` tears writes even without this.
+        reorder: Whether a kill may keep any subset of the unsynced writes. Otherwise it keeps only a prefix. For a
+            simulated database it allows the fault `disk.reorder`, and lets each power failure leave zeros in place of
+            any appended data, and reorder directory updates, as Btrfs does.
+        torn: Whether the last write that survives a kill may be incomplete. For a simulated database it allows the
+            fault `disk.torn`. Its fault `power` tears writes even without this.
         drift: How much faster or slower clocks may run. 0.01 is one percent.
         jump: How far clocks may jump, in nanoseconds.
         power: For databases, the number of servers that may lose power at the same time. It may exceed `kill`.
-        away: Number of servers that may be down while the others still serve clients. This is tested after the heal,
-            when `FaultModel.repair` has passed. `crash` implies this promise.
+        away: Number of servers that may be down while the others still serve clients. This is tested after fault
+            injection, when `FaultModel.repair` has passed. `crash` implies this guarantee.
         members: Number of servers that may be removed from the cluster at the same time.
-        zeros: Whether a simulated power failure may leave zeros at the end of a file in place of an unsynced append,
-            as ext4 does. Turn it off for a server that needs a repair by hand then.
+        zeros: Whether a simulated power failure may leave zeros at the end of a file in place of an unsynced append, as
+            ext4 does. Turn it off for a server that would then need manual repair.
         deploy: Whether the servers of a simulated application may be shut down in turn. `kill` implies this.
     """
 
@@ -95,7 +95,7 @@ class Tolerance:
     deploy: bool = False
 
     def among(self, servers: int) -> "Tolerance":
-        """This tolerance for a group of so many servers, with numbers in place of functions such as `minority`."""
+        """Resolve functions such as `minority` to numbers for a group of this size."""
 
         def number(share: Share) -> int:
             return share(servers) if callable(share) else share
@@ -114,53 +114,46 @@ class Tolerance:
 
 @dataclass(frozen=True)
 class FaultModel:
-    """Which faults a system promises to survive, as data: the default swarm draws only from it.
+    """The faults that a system must tolerate. The default random faults stay within this model.
 
-    `groups` maps each group of nodes to what it tolerates; clients are never killed or paused, only their links.
-    `spare` says whether the system can do without the memory of a node just now (given all server nodes that are up):
-    a kill that it forbids is downgraded. `spare_disk` says the same of its disk. `liveness` is the time after heal
-    within which newly invoked operations are answered (nanoseconds), None if that is not promised. `note` says in one
-    sentence what lies outside.
+    Example: `FaultModel({"server": Tolerance(kill=1)}, liveness="5s", note="a majority must be up")`. Times are strings
+    such as `"5s"`, or nanoseconds. Most systems need only these three arguments.
 
-    `fifo` says that links keep the order of messages. `reliable` says that they lose and repeat none between nodes
-    that are up: a cut link then keeps its messages until it is mended. `leaders` says that servers lead (`role` says
-    "leader" or "primary"), so that the default faults pursue whoever does.
-
-    `admin` are the administrative operations (adding a server, moving a shard) that may happen at any time, by name,
-    with what draws their input. The nemesis hands them to the deployment's `admin` node as it hands operations to
-    clients, one at a time; they are not part of the history, and their answers are recorded as the effect of a fault.
-
-    `excerpt` says what `spare`, `spare_disk` and `admin` must know of a node, as plain data of the type that it is
-    annotated to return (scalars, tuples, msgspec's structures). It is called where the node is, and they are given what
-    it has returned in place of the nodes. Without it they cannot ask about servers on other machines, whose memory
-    does not come here.
-
-    `foreign` says that the servers are programs that the bench cannot look into: their messages cannot be disturbed
-    one by one, and what happens in them is no moment for a trigger. `tempo` is how many times longer faults last than
-    those of bundled systems, for systems that take as much longer to notice them.
-
-    `swarm` are the families that faults are drawn from where nobody has named any, all that the model allows if there
-    are none; the others happen by name. `shapes` are the shapes of the partitions that are drawn, with their weights,
-    the bench's if there are none. `interval` is how long faults last, and how long it is quiet after them, on average
-    (nanoseconds), anything from nothing to twice that, whether or not clients are served; 0 lets each run draw it.
-    `rest` is the part of the time that faults leave out, for systems that refuse everybody while one server is away:
-    others keep clients waiting, who then ask later. `holds` is cleared by the bench where links cannot hold data.
-
-    `retries` says that clients repeat a request until it is answered. Then `liveness` also holds for the operations
-    that began before the heal. `repair` is the time that a system which serves needs to restore its redundancy, before
-    `Tolerance.away` holds (nanoseconds).
-
-    `failover` is the longest time that servers take to replace one that is away (nanoseconds): 0 if they never do, None
-    if that is not known. It bounds how long a fault waits for a failover.
-
-    `traced` is set by the bench where it sees the writes and syncs of other programs, so that kills are aimed at them.
-    `sockets` is set for simulated services. Although their links are `reliable`, their datagrams may be repeated, and a
-    kill may lose the data that they have sent into a partition.
-
-    `application` says that the servers are services that depend on each other, so that clients may not be served while
-    one is away. Runs test their recovery, and some have a few long faults.
-
-    `last_partition` adds one partition by itself after the drawn faults, for a system that seldom serves under them.
+    Args:
+        groups: The `Tolerance` of each server group. Clients are never killed or paused; only their links fail.
+        liveness: The time after fault injection within which new operations must complete. None disables this check.
+        note: One sentence on what the system does not tolerate.
+        spare: Given the live servers and one name, returns whether that server may lose its memory now. If not, the
+            kill is downgraded.
+        fifo: Whether links preserve message order.
+        spare_disk: Like `spare`, for the server's disk.
+        reliable: Whether links between live nodes never lose or duplicate messages. A partition then buffers them.
+        leaders: Whether `role` can return "leader" or "primary". The default faults then target those servers.
+        admin: Administrative operations, such as moving a shard, each with a function that generates its input. They
+            are sent to the deployment's `admin` node one at a time, and recorded as faults rather than operations.
+        foreign: Whether the servers are external programs, which rules out message faults and internal triggers.
+        tempo: A multiplier for fault durations, for systems that detect faults more slowly than the bundled ones.
+        excerpt: Extracts the state that `spare`, `spare_disk` and `admin` receive instead of the node. It must return
+            plain data (scalars, tuples, msgspec structs) of its annotated type. They require it in remote mode.
+        swarm: The fault types to inject by default. Empty means all that the model allows.
+        shapes: Weights for partition shapes. Empty means the built-in weights.
+        interval: The mean duration of faults and of the gaps between them, which vary from 0 to twice this value,
+            whether or not clients are served. With 0, each run picks a value.
+        rest: The fraction of time without faults, for systems that reject all requests while a server is down.
+        holds: Whether links can buffer data. Set by Splitbrain.
+        retries: Whether clients retry until they get a response. `liveness` then also covers operations invoked during
+            fault injection.
+        repair: The time that an available system needs to restore redundancy before `Tolerance.away` applies.
+        failover: The maximum time to replace an unavailable server, which limits how long a fault waits. 0 means no
+            failover, and None means unknown.
+        traced: Whether the writes and syncs of external programs are visible, so that kills can target them. Set by
+            Splitbrain.
+        sockets: Set for simulated services. Despite `reliable` links, datagrams may be duplicated, and a kill may lose
+            data sent into a partition.
+        application: Whether the servers are interdependent services that may be unavailable while one is down. Runs
+            then test recovery, some with a few long faults.
+        last_partition: Whether to add one separate partition after the random faults, for a system that is rarely
+            available under them.
     """
 
     groups: Mapping[str, Tolerance]
@@ -270,11 +263,19 @@ class Platform(Protocol):
 
 @dataclass(frozen=True)
 class Deployment:
-    """The nodes of one run: constructors by node name, and the group of each server.
+    """The nodes of one run, as returned by a system's `deploy` function.
 
-    Constructors are called again at every restart, so they hold configuration only. Names of clients are the world's:
-    c0, c1, …, and `admin` for the one that carries out the administrative operations of the fault model, if any.
-    `platform` is what they run on in the simulated world, None for nodes that need nothing but their ctx.
+    Constructors are called again at every restart, so they must hold only configuration.
+
+    Args:
+        servers: A constructor for each server, by name.
+        groups: The fault model group of each server, by name.
+        client: The constructor for clients, which are named c0, c1, and so on.
+        admin: The constructor for the `admin` node, which performs the fault model's administrative operations.
+        platform: The simulated runtime for nodes that need more than their `Context`.
+        client_options: The system options that `client` takes as keyword arguments.
+        shard_path: For a sharded system, maps a key to the path of its shard in the owning server's state, such as
+            `("store", "shards", 3)`. Reports then show which group owned the key over time.
     """
 
     servers: Mapping[str, Callable[[], Node]]
@@ -296,10 +297,10 @@ class Deployment:
 
 @dataclass(frozen=True)
 class Broken:
-    """A monitor's finding: an invariant does not hold.
+    """An invariant violation, returned by a monitor.
 
-    The sentence is the title of the report. Say in plain words what happened, as in "the primary s1 answered before its
-    backup had accepted the request".
+    The sentence is the title of the report. Say in plain words what happened, as in "the primary s1 responded before
+    its backup had accepted the request".
 
     `reason` is a short identifier such as `"early-reply"`. Failures with the same invariant and reason count as one
     bug. The default is the sentence without its numbers, quoted values and parentheses.
@@ -339,7 +340,7 @@ class NamedWorkload(Protocol):
 
 @dataclass(frozen=True)
 class Bug:
-    """A planted bug: what it breaks, in one sentence, and the public finding or lab mistake it is modelled on."""
+    """A planted bug: a one-sentence description, and the published bug or common lab mistake that it is based on."""
 
     name: str
     breaks: str
@@ -349,20 +350,28 @@ class Bug:
 class System:
     """A system under test.
 
-    `deploy(servers, bug)` gives the nodes of a run: `servers` is the number of replicas, `bug` the name of a planted
-    bug or None. `workloads` are the names of the workloads it can serve, the default first.
+    Construct it directly for a protocol written as Python nodes. For other systems, use `store`, `service` or
+    `external`.
 
-    `database` is what runs in place of the nodes where these are programs that people run. `program` names the one
-    program that runs as every server, given by the user, where servers speak Maelstrom's protocol. `options` are the
-    settings that a user may choose, with the values that they can have, the default first. `defaults` are defaults of a
-    test (time, rate, timeout, operations, clients, keys) that suit it better than the bench's. `processes` is the same
-    system made of programs, which runs in its place in worlds where servers are processes. `cluster` describes
-    the servers if they already run.
-
-    `isolation` is the level by which its transactions are judged, or a level for each value of its option `isolation`.
-    `adapters` take the place of `database` for some workloads, by the name of the workload. `own_workloads` has those
-    of the `workloads` that were given as objects. `world` is the world of a test that names none, if it is not the
-    usual one.
+    Args:
+        name: The name in reports.
+        summary: A one-line description.
+        deploy: `deploy(servers, bug)` returns the nodes of a run, given the replica count and a planted bug or None.
+        fault_model: The faults that the system must tolerate.
+        workloads: The names of the supported workloads. The first is the default.
+        servers: The default number of servers.
+        monitors: Invariants over the servers' internal state.
+        bugs: The planted bugs that `--bug` can enable, by name.
+        database: The adapter, if the servers are external programs.
+        program: The name of the user-supplied program, if the servers speak Maelstrom's protocol.
+        options: The settings for `-o`, each with its allowed values. The first value is the default.
+        defaults: Defaults for `time`, `rate`, `timeout`, `operations`, `clients` and `keys`.
+        processes: An equivalent system made of programs, used instead when servers run as real processes.
+        isolation: The required isolation level, or a level for each value of the `isolation` option.
+        adapters: Adapters that replace `database` for specific workloads, by workload name.
+        cluster: The description of the servers, if they are already running.
+        own_workloads: The entries of `workloads` that were passed as objects.
+        world: The default mode: "simulated", or "local" for real mode.
     """
 
     name: str

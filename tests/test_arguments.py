@@ -92,7 +92,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
     "one operation": (lambda: sb.History(ONE), r"put operations in a list, as in History\(\[operation\]\)"),
     "a frame as operations": (lambda: sb.History(STALE.to_pandas()), FRAME),
     "a number of operations": (lambda: sb.History(3), r"History\(\) takes operations, not an int"),
-    "text as a budget": (lambda: sb.Budget("five"), "the budget is 'five': give a time with its unit"),
+    "text as a budget": (lambda: sb.Budget("five"), "the budget is 'five': expected a duration with a unit"),
     "nanoseconds as a budget": (lambda: sb.Budget(5 * 10**9), "seconds is 5000000000: give a number of seconds"),
     "less than no time": (lambda: sb.check(STALE, budget=-1), "seconds is -1: give a number of seconds"),
     "a size as a budget": (lambda: sb.Budget(bytes="2G"), r"Budget\(bytes=2 \* 1024\*\*3\)"),
@@ -110,7 +110,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
     "a number of events": (lambda: sb.History.from_events(3), r"from_events\(\) takes events, not an int"),
     "another's evidence": (lambda: sb.check(STALE).explain("h.jsonl"), PATH),
     "a journal without a path": (lambda: sb.FileJournal(3), r"takes the path of a new file, not an int"),
-    "nobody to tell": (lambda: sb.run(sb.Test(system="raft", seed=1), tell=3), "given each RunResult, not an int"),
+    "nobody to tell": (lambda: sb.run(sb.Test(system="raft", seed=1), tell=3), "takes a RunResult, not an int"),
     "a key alone": (lambda: sb.History().filter("x"), r"or fields, as in filter\(key='x'\), not a str"),
     "several values in a list": (lambda: STALE.filter(f=["read"]), r"give a set, as in f=\{'read'\}"),
     "no outcome": (lambda: STALE.filter(outcome="OK"), "outcome is ok, fail or info, not 'OK'"),
@@ -183,22 +183,22 @@ TESTS: dict[str, tuple[dict[str, object], str]] = {
     "a typing error": ({"system": "raftt"}, "no system named 'raftt': did you mean raft?"),
     "a module": (
         {"system": splitbrain},
-        "a system is a name such as 'raft', 'module:attribute' or a splitbrain.System",
+        "system must be a name such as 'raft', 'module:attribute' or a splitbrain.System",
     ),
-    "no faults, or all": ({"faults": None}, "faults are 'swarm', 'none', a list of families"),
+    "no faults, or all": ({"faults": None}, "faults must be 'swarm', 'none', a list of fault names"),
     "faults among names": ({"faults": [KILL, "pause"]}, "a list of splitbrain.Fault, not a str"),
-    "two plans": ({"faults": [KILL], "schedule": [KILL]}, "both plans: give only faults"),
-    "names as faults": ({"schedule": ["kill"]}, "a schedule is a list of splitbrain.Fault, not a str"),
-    "a plan as a schedule": ({"schedule": "plan.json"}, "for the faults in a file write faults='plan.json'"),
+    "two plans": ({"faults": [KILL], "schedule": [KILL]}, "both contain a fault schedule: pass only faults"),
+    "names as faults": ({"schedule": ["kill"]}, "schedule must be a list of splitbrain.Fault, not a str"),
+    "a plan as a schedule": ({"schedule": "plan.json"}, "to load a file, pass faults='plan.json'"),
     "a family that is none": (
         {"schedule": replace(KILL, family="kil")},
         "schedule: fault 0: unknown family 'kil'; use one",
     ),
     "nobody to hit": ({"schedule": replace(KILL, on="s9")}, "schedule: fault 0: no node 's9'; use one"),
     "seconds in a fault": ({"schedule": replace(KILL, at=1, lasts=2)}, "schedule: fault 0: "),
-    "an option without a name": ({"options": "serializable"}, "options and binaries have names"),
+    "an option without a name": ({"options": "serializable"}, "options and binaries must be name-value pairs"),
     "an option that is none": ({"options": {"reads": "fast"}}, "raft has no option 'reads'"),
-    "a word for a flag": ({"stop_on_violation": "no"}, "stop_on_violation is True or False, not a str"),
+    "a word for a flag": ({"stop_on_violation": "no"}, "stop_on_violation must be True or False, not a str"),
 }
 
 
@@ -221,7 +221,7 @@ def test_objects_lists_and_mappings_stand_for_their_names(tmp_path: Path) -> Non
     assert own.system == f"{__name__}:OWN"
     assert splitbrain.run(own).record.grade == "valid"
     with pytest.raises(
-        UsageError, match="the system exactly_once is in no module: give it a name outside of functions"
+        UsageError, match="the system exactly_once cannot be imported: assign it to a module-level variable"
     ):
         sb.Test(system=dataclasses.replace(OWN), seed=1)
     plan = tmp_path / "plan.json"

@@ -19,7 +19,7 @@ from splitbrain.support.units import Duration
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """An operation that a client is to invoke: `Request("write", "x", 1)`.
+    """An operation for a client to invoke: `Request("write", "x", 1)`.
 
     Args:
         f: The name of the operation.
@@ -29,7 +29,7 @@ class Request:
         at: Only for the `requests` of a `Test`: when to invoke it, counted from the start, as in `"3s"`. None means
             after all faults have ended. The test converts it to nanoseconds.
         new_client: Whether a new client, with a new session, replaces the thread's client before this request.
-        timeout: How long the client waits for the answer during the faults, in place of the test's `timeout`.
+        timeout: How long the client waits for a response during fault injection, instead of the test's `timeout`.
     """
 
     f: str
@@ -101,7 +101,11 @@ class Update:
 
 
 class Generator(Protocol):
-    """See the module's text."""
+    """Chooses each client's next operation, like a Jepsen generator.
+
+    The runner calls `next` whenever a client is idle, and `update` after each invocation and completion. Generators are
+    stateful, so use each instance only once.
+    """
 
     def next(self, context: Context) -> Step: ...
     def update(self, update: Update) -> None: ...
@@ -146,7 +150,7 @@ class Timetable:
 
 
 class Repeat:
-    """What the function gives, again and again, without end."""
+    """A generator that calls a function for each request, indefinitely."""
 
     def __init__(self, request: Callable[[], Request]) -> None:
         self._request = request
@@ -159,7 +163,7 @@ class Repeat:
 
 
 class Mix:
-    """Each time one of several generators by weighted chance, among those that have a request. Done when all are."""
+    """A generator that makes a weighted random choice among the generators that are ready. Ends when all have ended."""
 
     def __init__(self, random: random.Random, *weighted: tuple[float, Generator]) -> None:
         self._random = random
@@ -278,7 +282,7 @@ class Stagger:
 
 
 class PerKey:
-    """An independent generator for each key; requests get their key here. Done when all keys are.
+    """Runs an independent generator per key, and sets the key of its requests. Ends when all have ended.
 
     The first keys are used more often than the last (log-uniform), so that some keys see many overlapping requests.
     """

@@ -25,13 +25,14 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Calls:
-    """The requests of the clients of one run.
+    """The client requests for each phase of a run.
 
-    `faults` are the requests of the fault phase, without limit or pace: the runner sees to both. `probes` make one
-    request of each f; after heal every client must get each of them answered. `final` are the last requests of the
-    run, from `settle` nanoseconds after all clients were served again; or a generator of them, which comes to an end.
-    Each is tried once. Only a read without a `thread` is repeated if it does not succeed. With `warms_up`, the faults
-    of a database wait until a request has succeeded.
+    Args:
+        faults: The generator for the main phase, during fault injection. The runner applies the rate and the limit.
+        probes: One request factory per operation type. After fault injection, each must succeed for every client.
+        final: The last requests, or a finite generator of them. Only a read without a `thread` is retried.
+        settle: Nanoseconds between the recovery of all clients and the final requests.
+        warms_up: Whether faults on external servers wait for the first successful request.
     """
 
     faults: Generator
@@ -45,10 +46,10 @@ class Calls:
 
 @dataclass(frozen=True, repr=False)
 class Workload:
-    """The requests that clients send to a system, and the checkers that judge the answers.
+    """The requests that clients send to a system, and the checkers for the resulting history.
 
-    `calls(test, random)` is called once for each run. `interval` is the mean time between two invocations of the
-    fault phase (nanoseconds). `weaker` has the checkers for systems that promise less, by the name of their level.
+    `calls(test, random)` is called once per run. `interval` is the mean time between invocations during fault
+    injection, in nanoseconds. `weaker` maps weaker consistency levels to their checkers.
     """
 
     name: str
@@ -58,14 +59,13 @@ class Workload:
     interval: int = 30 * MILLISECOND
     weaker: Mapping[str, tuple[Checker, ...]] = field(default_factory=dict)
     script: Callable[..., None] | None = None
-    """Drives the whole run in place of the calls and the planned faults, as the case of a lab does. It is
-    given the runner, the world and the test."""
+    """Drives the whole run instead of `calls` and the fault schedule. Receives the runner, world and test."""
     expires: bool = False
-    """Whether a correct server may change the data or the answers when time is skipped, as by retention."""
+    """Whether skipping time may legitimately change data or responses, for example through retention."""
     measure_suite: "Callable[[Test], Test | None] | None" = None
-    """If one long operation is the whole test, gives the test that runs only this operation, without faults."""
+    """If the test is one long operation, returns a test that runs only that operation, without faults."""
     sudden_ends: float = 0
-    """The share of an application's runs that may go from the faults straight to the checks."""
+    """The fraction of an application's runs that may go from the faults straight to the checks."""
 
     def of(self, test: "Test", promised: str = "") -> "Workload":
         """The workload with the checkers for the test's option `consistency`, or else for the promised level."""
@@ -98,10 +98,10 @@ class Workload:
         return calls
 
     def changes_nothing(self, op: Invocation) -> bool:
-        """Whether the operation is a read for sure, so that it does not matter whether it has happened.
+        """Whether the operation is certainly read-only, so that an unknown outcome does not matter.
 
-        Its name is not enough, because a user's `get` may draw a ticket. The workload's models must call it a read.
-        Without models, one of Splitbrain's own checkers must judge it, because these mean a read by such a name.
+        The name is not enough, because a custom `get` may change state. The workload's models must classify it as a
+        read. Without models, a built-in checker must handle it, because those treat such names as reads.
         """
         if op.f not in READS:
             return False

@@ -26,18 +26,18 @@ def check(
     *,
     level: str | None = None,
 ) -> Verdict:
-    """Judge a history, as `splitbrain check` does.
+    """Check a history, as `splitbrain check` does.
 
-    The returned verdict has a `grade` and a `reason`. It is true in an `if` or an `assert` only if the grade is
-    `valid`. Bad arguments raise UsageError, an operation that the model does not know raises HistoryError, and a
-    malformed step of the model raises ContractError. The model's own exceptions pass through.
+    The returned verdict has a `grade` and a `reason`. It is truthy only if `grade` is `valid`. Bad arguments raise
+    UsageError, an operation that the model does not know raises HistoryError, and a malformed model step raises
+    ContractError. The model's own exceptions propagate.
 
     Args:
-        history: A history, a list of records, a file, or a run directory. A run directory is judged by its workload,
-            and its other findings count too.
+        history: A history, a list of records, a file, or a run directory. A run directory is checked with its
+            workload's checkers, and its other recorded violations also count.
         model: A model, or a name such as `"register:0"` or `"module:NAME"`. By default it is inferred from the
-            operations, and the verdict is unknown if no model fits.
-        budget: The limits of the check, or only a time limit such as `"10s"`. The default is 60 s and 2 GB.
+            operations, and the verdict is inconclusive if no model fits.
+        budget: Resource limits, or just a time limit such as `"10s"`. The default is 60 s and 2 GB.
         level: A name from `splitbrain list levels`, such as `"serializable"` or `"causal"`.
     """
     chosen: Model | Checker | None = None

@@ -23,13 +23,13 @@ class InterruptedFailureError(AssertionError):
 
 
 def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
-    """Decorate a test function with a parameter `seed`, so that pytest runs it once for each seed.
+    """Decorate a test function that has a `seed` parameter, so that pytest runs it once for each seed.
 
     A method of a `unittest.TestCase` stays one test, with a subtest for each seed. The test fails if `verify` skips all
     of its seeds.
 
     Args:
-        chosen: The number of seeds, which then count from 0, or a list of seeds.
+        chosen: The number of seeds, starting at 0, or a list of seeds.
     """
     found = range(chosen) if isinstance(chosen, int) else tuple(chosen) if isinstance(chosen, Iterable) else ()
     if not found or not all(isinstance(seed, int) for seed in found):

@@ -21,7 +21,7 @@ from splitbrain.systems.system import System
 from ..aftermath import Aftermath
 from ..aiming.search_strategy import search_strategy
 from ..allowance import Allowance
-from ..definition.test import Arguments, Test
+from ..definition.test import RunArguments, Test, from_keywords
 from ..directories.directory import REPORT, place
 from ..driving.replay_command import replay_command
 from ..driving.strategy import strategy_name
@@ -49,21 +49,20 @@ def verify(
     *,
     runs_dir: str | os.PathLike[str] = "runs",
     kept_for: str = "",
-    **options: Unpack[Arguments],
+    **options: Unpack[RunArguments],
 ) -> RunResult:
-    """Run a test, and return its result if it passes: `verify("raft", seed=1)`.
+    """Run a test and assert that it passes: `verify("raft", seed=1)`. Returns the result.
 
-    If the run fails, cannot be judged, or has no successful operation, `verify` raises AssertionError. The message
-    shows the shrunk failure and the command that repeats it. Any other run that proves nothing (vacuous or inert)
-    raises SkipTest, but passes if you have chosen the `requests`. Bad arguments raise UsageError, and a system that
-    does not start raises ContractError.
+    Raises AssertionError if the run fails, cannot be checked, or has no successful operation. The message shows the
+    minimized failure and the command that reproduces it. Any other inconclusive run raises SkipTest, or passes if you
+    supplied explicit `requests`. Raises UsageError for bad arguments, and ContractError if the system fails to start.
 
     Args:
         system: The system to test, or a complete `Test`.
-        runs_dir: The directory in which a failed run is kept.
-        kept_for: The failure for which `--emit-test` has kept this test. If the test passes, variants of it run too,
-            because a change of the system may only have moved the bug.
-        options: The fields of `Test`, such as `seed` or `time`.
+        runs_dir: The directory in which a failed run is saved.
+        kept_for: The failure that a regression test guards against; set by `--emit-test`. If the test passes, variants
+            of it also run, in case a code change has only moved the bug.
+        options: `mode`, `fail_on`, and the fields of `Test`, such as `seed` or `time`.
     """
     __tracebackhide__ = True
     runs = Path(runs_dir)
@@ -80,7 +79,7 @@ def verify(
     if _passes(result):
         _note_excuses(result)
         if record.grade == "unknown":
-            _note(f"its chosen requests gave no verdict: {record.sentence}")
+            _note(f"the explicit requests were inconclusive: {record.sentence}")
         return _discarded(result)
     if record.grade in EMPTY and record.tested and record.tested.succeeded:
         _discarded(result)
@@ -111,11 +110,11 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
         if is_wrong or result.grade == "interrupted" or "risky-move" in result.record.doubts:
             return result
         if failure is not None:
-            _note(f"{EXCUSED}a variant lacks requests of its workload, which may explain this: {failure.cause}")
+            _note(f"{EXCUSED}a variant omits some of the workload's requests, which may explain this: {failure.cause}")
         _note_excuses(result)
         results.append(result)
     advice = "search again with --until-failure"
-    gone = f"no server comes to the point {lost[0]!r} any more" if lost else ""
+    gone = f"no server reaches {lost[0]!r} anymore" if lost else ""
     if lost and not any(effect.place for each in results for effect in each.record.effects):
         raise inconclusive(f"this test no longer tests anything, because {gone}: {advice}")
     if (
@@ -126,10 +125,11 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
     tried = counted(len(results) - 1, "variant")
     if lost:
         _note(
-            f"it no longer tests its step, because {gone}; {tried} passed; unless a fix has removed that step, {advice}"
+            f"the original trigger is no longer tested, because {gone}; {tried} passed; unless your fix removed that "
+            f"code, {advice}"
         )
     elif results[1:]:
-        _note(f"it also passed in {tried}; to be sure of a fix, {advice}")
+        _note(f"it also passed in {tried}; to confirm the fix, {advice}")
     return passed
 
 
@@ -139,7 +139,7 @@ def _run_variant(test: Test) -> RunResult:
     if not strategy.has_risky_moves or strategy.search_run is None:
         return run(test)
     known: list[RunResult] = []
-    with Aftermath("its repeat", lambda: known and known[-1].found_by) as aftermath:
+    with Aftermath("its rerun", lambda: known and known[-1].found_by) as aftermath:
         strategy.search_run(run, Investigation(), known.append).judge(test)
     return replace(known[-1], interrupted=known[-1].interrupted or aftermath.interrupted)
 
@@ -153,11 +153,11 @@ def _note(text: str) -> None:
     sys.stdout.write(f"{NOTE}{printable(text)}\n")
 
 
-def _test_of(system: str | System | Test, options: Arguments) -> Test:
+def _test_of(system: str | System | Test, options: RunArguments) -> Test:
     if not isinstance(system, Test):
-        return Test(system, **options)
+        return from_keywords(system, options)
     if options:
-        raise UsageError(f"verify() was given a Test and {', '.join(options)}: give all options to the Test")
+        raise UsageError(f"verify() was given a Test and {', '.join(options)}: pass all options to the Test")
     return system
 
 
@@ -191,7 +191,7 @@ def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[s
     try:
         kept = _kept(_smaller(result, investigation) if repeats and not _hypothesis() else result, runs, investigation)
     except RunDirectoryError as error:
-        yield from (*_shown(result), "", f"The run could not be kept: {error}", *_again(result))
+        yield from (*_shown(result), "", f"The run could not be saved: {error}", *_again(result))
         return
     if kept.interrupted:
         raise KeyboardInterrupt
@@ -200,13 +200,13 @@ def _message(result: RunResult, runs: Path, *, is_kept_test: bool) -> Iterator[s
         lines = second_failure_lines(other.record.sentence, other.record.command, other.record.doubts)
         yield from (line.text for line in lines)
     if not repeats:
-        yield from ("The run is kept, with a report:", f"  {kept.directory}{os.sep}{REPORT}", *_again(kept))
+        yield from ("Report:", f"  {kept.directory}{os.sep}{REPORT}", *_again(kept))
         return
     assert kept.directory is not None
-    yield from ("See it again, with a report:", f"  {replay_command(kept.directory)}")
+    yield from ("Reproduce, with a report:", f"  {replay_command(kept.directory)}")
     if not (is_kept_test or result.test.requests):
         shrinking = replay_command(kept.directory, "shrink")
-        yield from ("Keep it as a test:", f"  {shrinking} --emit-test test_{subject(kept)}.py")
+        yield from ("Save as a regression test:", f"  {shrinking} --emit-test test_{subject(kept)}.py")
     if kept.test != result.test:
         shrunk = f"Shrunk from {len(result.history)} to {counted(len(kept.history), 'operation')}."
         if result.test.plan is None:

@@ -25,12 +25,13 @@ _Edge: TypeAlias = tuple[int, int, str, int]
 def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
     """The transactions that took effect, with their `ww`, `wr` and `rw` dependencies (Adya 1999).
 
-    A node is the place of a transaction in the history, and has its `process`, `outcome` and `steps`. Two nodes have at
-    most one edge of each `kind`, which is also the edge's key in networkx. Its `keys` are those of the database that
-    cause the dependency.
+    A node is the index of a transaction in the history, and has its `process`, `outcome` and `steps`. Two nodes have at
+    most one edge of each `kind`, which is also the edge's key in networkx. Its `keys` are the database keys that cause
+    the dependency.
 
-    A cycle proves that the history is not serializable. The graph has only the orders of writes that the history shows,
-    so a graph without a cycle proves nothing. Raises HistoryError if the operations are not transactions.
+    A cycle proves that the history is not serializable. The graph contains only the write orders that the history
+    reveals, so an acyclic graph does not prove serializability. Raises HistoryError if the operations are not
+    transactions.
     """
     if not isinstance(history, History):
         raise mistaken("dependency_graph() takes a History", history, as_history(history))

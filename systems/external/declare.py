@@ -50,18 +50,18 @@ def external(
     Args:
         name: The name of the system in reports.
         summary: One line that describes the system.
-        database: The adapter: an object of your subclass of `Database`.
-        note: One sentence on the limits of the system's promises, which reports show.
+        database: The adapter: an instance of your `Adapter` subclass.
+        note: One sentence on the limits of the system's guarantees, shown in reports.
         workloads: The workloads that the clients support, by name or as `Workload` objects. The first is the default.
         options: The settings that `-o` can choose, each with its possible values. The first value is the default.
-        tolerance: The faults that the servers survive. By default, a minority (at least one server) may be killed or
+        tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
             paused, all may lose power, and links may be cut.
-        liveness: The time after the faults within which every client must be served again. None makes no such promise.
+        liveness: The time after the faults within which every client must be served again. None disables this check.
         failover: The longest time that the servers need to replace a leader that is down. It overrides the adapter's
             `failover`.
-        tempo: How many times longer the faults last than for the bundled systems, whose timers are fast.
+        tempo: A multiplier for fault durations, relative to the bundled systems, whose timers are fast.
         servers: The default number of servers.
-        defaults: Other defaults for `time` (30 s), `operations`, `rate` (300; in the simulator 50), `timeout` (2 s),
+        defaults: Defaults for `time` (30 s), `operations`, `rate` (300; in the simulator 50), `timeout` (2 s),
             `clients` (6) and `keys` (5). Times are nanoseconds.
         isolation: The isolation level that transactions must have, or a level for each value of the option `isolation`.
         mode: The default for `--mode`: "simulated" or "real".

@@ -188,7 +188,7 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
         (["run", "maelstrom", "--bin", "./caf\udce9"], "./caf\\udce9 is not UTF-8 text"),
         (["run", "ping_pong", "--faults", "no.json"], "no.json: cannot be read"),
         (["run", "ping_pong", "--faults", HERE / "empty.json"], "empty.json: contains no faults"),
-        (["run", "ping_pong", "--workload", "kvv"], "no workload named 'kvv': did you mean kv?"),
+        (["run", "raft", "--workload", "kvv"], "no workload named 'kvv': did you mean kv?"),
         (["run", "ping_pong", "--workload", "kv"], "does not support the workload kv: choose ping"),
         (["run", "ping_pong", "--bug", "sloth"], "has no bug named 'sloth'"),
         (["replay", "nothing"], "nothing: no such run"),

@@ -21,12 +21,12 @@ TESTED: Final = {f"tested.{name}": name for name in Tested.__struct_fields__}
 
 
 def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
-    """A row for each finished test of the campaign in this directory, in the order of the plan.
+    """Load a campaign directory as a pandas DataFrame, with one row per finished run, in planned order.
 
-    The columns are the fields of `results.jsonl`, `passed`, and the other fields of `Test`, whose `operations` is
-    `max_operations` here. Each option of a system has a column, such as `options.reads`, and so has each count of
-    `tested`, such as `tested.failovers`. The campaign may still run.
-    Raises RunDirectoryError if the directory cannot be read.
+    The columns are the fields of `results.jsonl`, `passed`, and the remaining fields of `Test`, with its `operations`
+    renamed to `max_operations`. Each system option and each `tested` counter has its own column, such as
+    `options.reads` and `tested.failovers`. The campaign may still be running. Raises RunDirectoryError if the directory
+    cannot be read.
     """
     if not isinstance(directory, str | PathLike):
         raise mistaken("campaign_results() takes the directory of a campaign, such as 'runs/nightly'", directory)

@@ -54,9 +54,9 @@ def service(
         name: The name of the system in reports.
         main: The function `main(name, port, peers, directory)` that runs one server. `peers` are the host names of all
             servers, and `directory` survives restarts.
-        session: The class of the clients, with the coroutines `open(site)` and `invoke(op)`.
+        session: The client class, with the coroutines `open(site)` and `invoke(op)`.
         workloads: The workloads that the clients support. The first is the default.
-        tolerance: The faults that the servers survive. By default, a minority (at least one server) may be killed or
+        tolerance: The faults that the servers tolerate. By default, a minority (at least one server) may be killed or
             paused, and links may be cut.
         servers: The default number of servers.
         port: The port of every server. If your servers find each other at `localhost`, a list with a different port for
@@ -65,16 +65,15 @@ def service(
             true for each server.
         packages: Installed packages of which each simulated server needs its own copy, because they have global state.
         summary: One line that describes the system.
-        note: One sentence on the limits of the system's promises, which reports show.
-        liveness: The time after the faults within which every client must be served again. None makes no such promise.
+        note: One sentence on the limits of the system's guarantees, shown in reports.
+        liveness: The time after the faults within which every client must be served again. None disables this check.
         failover: The longest time that the servers need to replace a leader that is down. 0 means that they never do,
             and None that the time is not known.
-        retries: Whether a session repeats a request until it is answered. Then `liveness` also holds for the operations
-            that began before the heal.
+        retries: Whether a session retries a request until it gets a response. Then `liveness` also holds for the
+            operations that began during fault injection.
         leads: A function without arguments that is called inside each server, and returns whether that server is the
             leader.
-        defaults: Other defaults for `time`, `operations`, `rate`, `timeout`, `clients` and `keys`. Times are
-            nanoseconds.
+        defaults: Defaults for `time`, `operations`, `rate`, `timeout`, `clients` and `keys`. Times are nanoseconds.
     """
     if not sys.platform.startswith("linux"):
         raise UsageError(f"simulating an asyncio service needs Linux, but this is {sys.platform}: {ELSEWHERE}")
