@@ -13,6 +13,7 @@ from typing import Final, TypeVar
 
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.display import displayed
 
 from .faults import active, in_words, spans
 from .judged_run import JudgedRun
@@ -235,7 +236,7 @@ def _steps(values: Sequence[T | None], y: Callable[[T], int]) -> str:
 
 def _fault_bars(run: JudgedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
     for fault in active(spans(run.history.nemesis), axis.first, axis.last):
-        label = clipped(fault.detail or " ".join(fault.targets), 80)
+        label = clipped(displayed(fault.detail) or " ".join(fault.targets), 80)
         yield fault.family, Bar(_x(axis, fault.start), _x(axis, fault.stop), label, in_words(fault, axis.clock))
 
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from splitbrain.histories.event import NemesisEvent
+from splitbrain.nemesis.display import displayed
 from splitbrain.nemesis.fault import NO_TARGET
 
 from .names import fault_name
@@ -61,7 +62,7 @@ def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
 
 def in_words(fault: Span, clock: TimeFormat) -> str:
     """A fault with its targets and times, as in `partition s1 | s2, s3 (0.500–2.000 s)`."""
-    what = clipped(fault.detail or ", ".join(fault.targets), 200)
+    what = clipped(displayed(fault.detail) or ", ".join(fault.targets), 200)
     return (
         f"{' '.join(filter(None, (plain(fault_name(fault.family)), what)))} ({clock.between(fault.start, fault.stop)})"
     )

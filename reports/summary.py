@@ -7,6 +7,7 @@ from msgspec import Struct
 
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
+from splitbrain.nemesis.display import displayed
 
 from .crash_text import split_log
 from .names import anomaly_name, fault_name, shown_facts, verdict_label, verdict_name
@@ -238,8 +239,8 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     clock = TimeFormat(record.started_at)
     rows = [("faults", "targets", "active", "effect")]
     for effect in record.effects[:MOST_FAULTS]:
-        what = effect.done + (f" ({effect.downgraded})" if effect.downgraded else "")
-        on = clipped(effect.detail, 80) or ", ".join(effect.targets) or "–"
+        what = effect.done + (f" ({displayed(effect.downgraded)})" if effect.downgraded else "")
+        on = clipped(displayed(effect.detail), 80) or ", ".join(effect.targets) or "–"
         rows.append(
             (f"{fault_name(effect.family)} #{effect.unit}", on, clock.between(effect.started, effect.stopped), what)
         )

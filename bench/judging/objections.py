@@ -8,6 +8,7 @@ from typing import Final
 from splitbrain.checkers.stats import ENOUGH
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.display import displayed
 from splitbrain.nemesis.effects import inert
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.reports.fault_phase import PARTS, served
@@ -68,7 +69,7 @@ def objection_to_faults(
     """
     if inert(plan, effects):
         planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
-        reason = next((f": {effect.downgraded}" for effect in effects if effect.downgraded), "")
+        reason = next((f": {displayed(effect.downgraded)}" for effect in effects if effect.downgraded), "")
         reason = reason or next(map(_site_is_gone, filter(_waits_for_point, plan)), "")
         return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
     under_faults = served(history, effects, healed_at)

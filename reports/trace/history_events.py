@@ -5,6 +5,7 @@ from typing import Final
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.display import displayed
 
 from ..names import fault_name
 from ..record import Crash, Finding
@@ -68,7 +69,7 @@ def fault_text(family: str, detail: str) -> str:
     if family == "partition" and " | " in detail and not re.search("[,;→]", detail):
         sides = detail.partition(" (")[0].split(" | ")
         detail = " / ".join(f"{{{', '.join(side.split())}}}" for side in sides)
-    return f"{fault_name(family)} {detail}".strip()
+    return f"{fault_name(family)} {displayed(detail)}".strip()
 
 
 def finding_event(finding: Finding) -> Event:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 import msgspec
 
+from splitbrain.nemesis.display import displayed
 from splitbrain.nemesis.fault import Effect
 
 from ..faults import Span
@@ -49,10 +50,10 @@ def _effect_row(effect: Effect, clock: TimeFormat) -> FaultRow:
     return FaultRow(
         unit=effect.unit,
         family=effect.family,
-        targets=effect.detail or ", ".join(effect.targets),
+        targets=displayed(effect.detail) or ", ".join(effect.targets),
         active=clock.between(effect.started, effect.stopped),
         effect=effect.done,
-        remark=effect.downgraded,
+        remark=displayed(effect.downgraded),
     )
 
 
@@ -60,8 +61,8 @@ def _span_row(fault: Span, clock: TimeFormat) -> FaultRow:
     return FaultRow(
         unit=fault.unit,
         family=fault.family,
-        targets=", ".join(fault.targets) or fault.detail,
+        targets=", ".join(fault.targets) or displayed(fault.detail),
         active=clock.between(fault.start, fault.stop),
         effect="",
-        remark=fault.detail if fault.targets else "",
+        remark=displayed(fault.detail) if fault.targets else "",
     )

@@ -72,8 +72,8 @@ def test_three_triggers_produce_figure_8_in_a_c_server(flaw, verdict, tmp_path, 
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: Scene(packets=0), "packets is 0: give a whole number"),
-        (lambda: Scene(by="cut"), "choose among partition, kill, pause"),
+        (lambda: Scene(packets=0), "packets is 0: expected an integer"),
+        (lambda: Scene(by="cut"), "choose from partition, kill, pause"),
         (lambda: walk("none", "whole"), "list of splitbrain.Scene"),
         (lambda: run(walk("none", WHOLE, servers=2)), "at least 3 servers"),
         (lambda: run(Test("raft", world="local", plan=walk("none", WHOLE).plan)), "--mode simulated"),
