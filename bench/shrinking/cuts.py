@@ -142,6 +142,19 @@ def requests_near_evidence(clues: Clues) -> Proposals:
             return
 
 
+def cores(clues: Clues) -> list[Test]:
+    """Tests with only the requests that the failure probably needs, the smallest first.
+
+    These are the counterexample, the counterexample with the next suspects, and all requests for its keys.
+    """
+    test, keys = _on_time(clues), {each.key for each in clues.evidence}
+    found = list(islice(_with_suspects(clues), GUESSES))
+    of_keys = {place for place, each in enumerate(test.requests) if each.key in keys}
+    if 0 < len(of_keys) <= MOST * len(test.requests):
+        found.append(_with_only(clues, test, of_keys))
+    return sorted(dict.fromkeys(found), key=lambda core: len(core.requests))
+
+
 def fewer_requests_of_check(clues: Clues) -> Proposals:
     """The requests of an application go before its faults, because they take their own faults with them."""
     if clues.kind == "check":

@@ -41,10 +41,15 @@ def shorter_walks(result: RunResult) -> Iterator[Test]:
 
 def walk_tails(result: RunResult) -> Iterator[Test]:
     """Tests with only the last scenes before the failure, the shortest first."""
-    played = result.plan.walk[: max(1, scenes_played(result))]
-    for length in (*tuning.BLAMED_TAILS, len(played)):
-        if len(tail := _startable(played[-length:])) < len(result.plan.walk):
-            yield _with_scenes(result, tail)
+    return (_with_scenes(result, tail) for tail in _tails(result))
+
+
+def light_tails(result: RunResult) -> Iterator[Test]:
+    """The tails with at most one write per scene. They are cheap enough to try with many seeds."""
+    for tail in (*_tails(result), result.plan.walk):
+        light = tuple(_with_writes(scene, 1) for scene in tail)
+        if len(light) <= SHORT_WALK and light != result.plan.walk:
+            yield _with_scenes(result, light)
 
 
 def fewer_walk_scenes(result: RunResult) -> Proposals:
@@ -71,6 +76,13 @@ _SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
     lambda scene: replace(scene, stranded=min(scene.stranded, 2)),
     lambda scene: replace(scene, hides=False),
 )
+
+
+def _tails(result: RunResult) -> Iterator[Scenes]:
+    played = result.plan.walk[: max(1, scenes_played(result))]
+    for length in (*tuning.BLAMED_TAILS, len(played)):
+        if len(tail := _startable(played[-length:])) < len(result.plan.walk):
+            yield tail
 
 
 def _with_scenes(result: RunResult, scenes: Scenes) -> Test:

@@ -11,11 +11,12 @@ from functools import partial
 from typing import Final, TypeAlias
 
 from ..definition.test import Test
+from ..run import RunResult
 from . import cuts
 from .clues import Clues, clues_of, has_evidence
 from .excerpts import early_excerpt, last_scene, late_excerpt, requests_at_once, requests_before_fault
 from .recorded import chosen
-from .scenes import SHORT_WALK, fewer_walk_scenes, plainer_scenes, shorter_walks, walk_tails
+from .scenes import SHORT_WALK, fewer_walk_scenes, light_tails, plainer_scenes, shorter_walks, walk_tails
 from .steps import FINE, SMALL, Proposals, Reduction
 from .stretches import beginnings_with_end, with_short_waits
 from .trials import Trials
@@ -27,6 +28,12 @@ FEW_SEEDS, MANY_SEEDS = 4, 24
 """How many other seeds a test is tried with: at first, and if the failure needs luck."""
 POLISH: Final = 15
 """The steps that only make a test easier to read may cost as much as so many repeats of the failed run."""
+WALK, CORES, RESTART = 30, 24, 15
+"""The separate budgets of three passes, in reruns of the failed run."""
+CORE_SEEDS: Final = 64
+"""The most seeds for a test with only the likely requests."""
+SMALL_WALK, SMALL_TEST = 50, 8
+"""With at most so many operations, a walk or a test is not worth further passes."""
 
 
 def schedule(seeds: int) -> list[Pass]:
@@ -38,7 +45,10 @@ def schedule(seeds: int) -> list[Pass]:
         _repeated(_cuts(cuts.shorter_run, cuts.without_long_waits, cuts.requests_near_evidence)),
         _cuts(cuts.fewer_requests_of_check, cuts.fewer_scenes),
         _cuts(cuts.plain_faults, cuts.fewer_faults),
-        _cuts(cuts.shorter_run, cuts.fewer_requests),
+        _cuts(cuts.shorter_run),
+        *([_reseeded_core] if seeds else []),
+        _cuts(cuts.fewer_requests),
+        _restart_while_large,
     ]
     if not seeds:
         return [*passes, _cuts(cuts.easier_to_read)]
@@ -63,10 +73,18 @@ def finish(trials: Trials) -> None:
 
 
 def _shorter_walk(trials: Trials) -> None:
-    """For a walk that the blame has left long."""
-    while len(trials.smallest.plan.walk) > SHORT_WALK:
-        if not trials.first(shorter_walks(trials.smallest)):
-            return
+    """Where attempts are costly, a walk is reduced by its scenes only while it is large."""
+
+    def is_large(walk: RunResult) -> bool:
+        return len(walk.plan.walk) > SHORT_WALK or len(walk.history) > SMALL_WALK
+
+    def reduce(walk: RunResult) -> bool:
+        return trials.first(light_tails(walk), FEW_SEEDS) or trials.first(shorter_walks(walk))
+
+    with trials.separate_budget(WALK):
+        while trials.smallest.plan.walk and is_large(trials.smallest):
+            if not reduce(trials.smallest) and not trials.first(shorter_walks(trials.smallest), FEW_SEEDS):
+                return
 
 
 def _smaller_walk(trials: Trials, seeds: int) -> None:
@@ -78,6 +96,30 @@ def _smaller_walk(trials: Trials, seeds: int) -> None:
     for step in (plainer_scenes, fewer_walk_scenes):
         trials.take(partial(step, trials.smallest), min(FEW_SEEDS, seeds))
     trials.events_left = budget
+
+
+def _reseeded_core(trials: Trials) -> None:
+    """Look for a seed with which the likely requests fail alone.
+
+    Each message takes the next random delay of its link, so even an unrelated request can decide a race. Removing such
+    requests one by one keeps losing the failure. A few requests cost little to run, and some seed has that race too.
+    """
+    cores = cuts.cores(clues_of(trials.smallest)) if _is_large(trials) else []
+    for core in cores:
+        with trials.separate_budget(CORES // len(cores)):
+            if trials.first([core], CORE_SEEDS):
+                return
+
+
+def _restart_while_large(trials: Trials) -> None:
+    """A request that seemed necessary may only have changed the timing of a larger test, so it gets another attempt."""
+    while _is_large(trials):
+        before = len(trials.smallest.test.requests)
+        _reseeded_core(trials)
+        with trials.separate_budget(RESTART):
+            _cuts(cuts.shorter_run, cuts.fewer_faults, cuts.fewer_requests)(trials)
+        if len(trials.smallest.test.requests) > cuts.MOST * before:
+            return
 
 
 def _first_cut(trials: Trials) -> bool:
@@ -142,6 +184,10 @@ def _repeated(once: Pass) -> Pass:
 
 def _has_requests(trials: Trials) -> bool:
     return trials.result is not None and bool(trials.result.test.requests)
+
+
+def _is_large(trials: Trials) -> bool:
+    return _has_requests(trials) and len(trials.smallest.test.requests) > SMALL_TEST
 
 
 def _size(test: Test) -> tuple[int, ...]:

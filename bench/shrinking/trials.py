@@ -1,7 +1,7 @@
 """Tries the tests that the steps propose, within the limits of the search, and holds the smallest run that fails."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from copy import copy
 from functools import partial
 from itertools import chain, tee
@@ -54,6 +54,16 @@ class Trials:
         """Further trials may have as many events as so many repeats of the failed run."""
         self.events_left = runs * (self.failed.events + TRY)
 
+    @contextmanager
+    def separate_budget(self, runs: int) -> Iterator[None]:
+        """A block with its own limit, so that it neither starves later passes nor is starved by earlier ones."""
+        before = self.events_left
+        self.allow(runs)
+        try:
+            yield
+        finally:
+            self.events_left = before
+
     def resume(self) -> None:
         """Go on with the smallest test of the checkpoint, if that still fails."""
         checkpoint = self.checkpoint
@@ -72,12 +82,19 @@ class Trials:
         return False
 
     def take(self, begin: Callable[[], Proposals], seeds: int = 0) -> None:
-        """Try the proposals of one step, each with its own seed and so many others."""
+        """Try the proposals of one step, each with the seed that failed last and so many others."""
         answers: list[bool] = []
-        proposals, later = begin(), partial(_after_a_pass, begin, answers)
+
+        def with_latest_seed(test: Test) -> Test:  # A step does not learn which seed made its proposal fail.
+            return replace(test, seed=self.smallest.test.seed)
+
+        def later() -> Iterator[Test]:
+            return map(with_latest_seed, _after_a_pass(begin, answers))
+
+        proposals = begin()
         proposal = next(proposals, None)
         while proposal is not None and self.events_left > 0:
-            answers.append(any(self._with_each_seed(proposal, seeds, later)))
+            answers.append(any(self._with_each_seed(with_latest_seed(proposal), seeds, later)))
             try:
                 proposal = proposals.send(answers[-1])
             except StopIteration:
@@ -93,8 +110,8 @@ class Trials:
         return (self._fails(each, upcoming()) for each in self._untried(test, seeds) if self.events_left > 0)
 
     def _untried(self, test: Test, seeds: int) -> Iterator[Test]:
-        """The test with the seed that has failed last, and with the others."""
-        seeded = (replace(test, seed=seed) for seed in dict.fromkeys((self.smallest.test.seed, *range(seeds))))
+        """The test with its own seed, and with the others."""
+        seeded = (replace(test, seed=seed) for seed in dict.fromkeys((test.seed, *range(seeds))))
         return (each for each in seeded if run_id(each) not in self.checkpoint.tried)
 
     def _fails(self, test: Test, later: Iterable[Test]) -> bool:
