@@ -86,9 +86,9 @@ def explore(problem: Problem, plan: Strategy, say: Callable[[str], None] = lambd
     """
     name, bounds = problem.test.system, plan.bounds or Bounds()
     if bounds.kills and not problem.mortal:
-        raise UsageError(f"the fault model of {name} lets no server be killed: use --kills 0")
+        raise UsageError(f"the fault model of {name} does not allow kills: use --kills 0")
     if bounds.duplicates != 0 and not problem.duplicates:
-        raise UsageError(f"the fault model of {name} lets no message arrive twice: use --duplicates 0")
+        raise UsageError(f"the fault model of {name} does not allow duplicate messages: use --duplicates 0")
     makers = [*problem.deployment.servers.values(), problem.deployment.client]
     begun = process_time()
     with rare_collections():
@@ -268,7 +268,7 @@ class _Exploration:
     def _polish(self, failed: Execution) -> None:
         """Leave steps out, then search for the shortest trace with no more faults than are left."""
         plan = self._plan
-        self._say(f"shortening a failing trace of {len(failed.steps):,} steps")
+        self._say(f"shrinking a failing trace of {len(failed.steps):,} steps")
         end = process_time() + plan.polish
         self.result.failed = failed = shortened(failed, lambda: process_time() < end)
         if plan.breadth and failed.problem is self._problem:

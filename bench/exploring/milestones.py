@@ -15,12 +15,12 @@ def milestone(text: str) -> Milestone:
         return lambda _, answered: answered >= int(count[1] or 1)
     if ":" not in text:
         return lambda nodes, _: any(node.role() == text for node in nodes.values())
-    function = catalogue.load(text, {}, "staged goal", FunctionType)
+    function = catalogue.load(text, {}, "--first condition", FunctionType)
 
     def holds(nodes: object, _: int) -> bool:
         try:
             return bool(function(nodes))
         except Exception as error:
-            raise UsageError(f"the staged goal {text} raised {type(error).__name__}: {error}") from error
+            raise UsageError(f"the --first condition {text} raised {type(error).__name__}: {error}") from error
 
     return holds

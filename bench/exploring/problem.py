@@ -70,7 +70,7 @@ class Problem:
         self.names = (*self.servers, *(f"c{thread}" for thread in range(test.clients)))
         if len(self.names) > MOST_NODES:
             raise UsageError(
-                f"a search can have {MOST_NODES} nodes, not {len(self.names)}: use fewer servers or clients"
+                f"explore supports at most {MOST_NODES} nodes, not {len(self.names)}: use fewer servers or clients"
             )
         models = [
             getattr(each, "model" if each.name == LINEARIZABLE else "as_model", None) for each in workload.checkers
@@ -126,12 +126,12 @@ class Problem:
         known = [LINEARIZABLE] * bool(model) + [INVARIANTS] * bool(monitors) + [each.name for each in monitors]
         if not known:
             raise UsageError(
-                f"{test.system} has no invariants, and the workload {test.workload} is not judged by linearizability: "
+                f"{test.system} has no invariants, and the workload {test.workload} has no linearizability checker: "
                 "add a monitor to the system, or choose another --workload"
             )
         for goal in self.goals:
             if goal not in known:
-                raise UsageError(f"{test.system} has no goal {goal!r}: choose from {', '.join(known)}")
+                raise UsageError(f"{test.system} has no property {goal!r}: choose from {', '.join(known)}")
         goals = self.goals or known
         self.model = model if LINEARIZABLE in goals else None
         self.monitors = tuple(each for each in monitors if INVARIANTS in goals or each.name in goals)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from splitbrain.nemesis.fault import Fault
+from splitbrain.reports.names import verdict_label
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import counted, show
 from splitbrain.support.units import MILLISECOND, SECOND
@@ -50,41 +51,39 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
         return
     verdict = explored.verdict
     sentence = {
-        "exhausted": "no trace within the bounds breaks a goal",
-        "vacuous": "no operation is answered within the bounds, so the search proves nothing: raise --timers or "
-        "--operations",
-        "out of time": "no violation was found, but the search is not complete: raise --for, or give smaller bounds",
-        "out of memory": "no violation was found, but the search is not complete: raise --memory, or lower the bounds",
-    }.get(verdict, "no violation was found, but the search is not complete")
+        "exhausted": "no violation within the bounds",
+        "vacuous": "no operation completes within the bounds: raise --timers or --operations",
+        "out of time": "no violation found, but the search is incomplete: raise --for, or lower the bounds",
+        "out of memory": "no violation found, but the search is incomplete: raise --memory, or lower the bounds",
+    }.get(verdict, "no violation found, but the search is incomplete")
     if explored.unreached:
-        sentence = f"the staged goal {explored.unreached!r} was not reached: give a role, answered=N or module:function"
-    yield Line(f"{verdict.upper()}  {sentence}", "good" if verdict == "exhausted" else "unsure")
-    yield Line(f"  goals       {', '.join(problem.checked)}")
+        sentence = f"--first {explored.unreached!r} was not reached: pass a role, answered=N or module:function"
+    yield Line(f"{verdict_label(verdict)}  {sentence}", "good" if verdict == "exhausted" else "unsure")
+    yield Line(f"  properties  {', '.join(problem.checked)}")
     yield Line(
         f"  nodes       {' '.join(problem.names)}; operations: {', '.join(each.f for each in problem.choices(0))}"
     )
     if explored.staged:
-        yield Line(f"  first       {explored.staged} steps to reach the staged goals")
+        yield Line(f"  first       {explored.staged} steps to meet the --first conditions")
     done = [bounds for bounds, searched in explored.searches if searched.end == EXHAUSTED]
     for bounds, searched in explored.searches:
-        figures = f"{searched.states:,} states, {counted(searched.answered, 'operation')} answered"
+        figures = f"{searched.states:,} states, {counted(searched.answered, 'operation')} completed"
         if searched.end == STOPPED:
             complete = f", complete up to {searched.depth} steps" * (bounds.duplicates is not None)
             yield Line(f"  unfinished  {bounds}: {figures}{complete}")
         elif not any(other != bounds and other.includes(bounds) for other in done):
-            yield Line(f"  {'exhausted' if searched.answered else 'vacuous':10}  {bounds}: {figures}")
+            yield Line(f"  {'exhausted' if searched.answered else 'too tight':10}  {bounds}: {figures}")
     if explored.walks:
-        yield Line(
-            f"  walks       {explored.walks:,} with {explored.steps:,} steps, {explored.answered:,} operations answered"
-        )
+        figures = f"{explored.steps:,} steps, {explored.answered:,} operations completed"
+        yield Line(f"  walks       {explored.walks:,} with {figures}")
     elif verdict == "interrupted" or explored.unreached:
         yield Line(f"  stopped at  {explored.progress}")
     yield Line(f"  time        {explored.seconds:.1f} s of CPU time", "dim")
 
 
 def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
-    effect = {LINEARIZABLE: "ends in an answer that is not linearizable", CRASH: "ends in an exception"}
-    broken = effect.get(failed.failure, f"breaks the invariant {failed.failure}")
+    effect = {LINEARIZABLE: "violates linearizability", CRASH: "ends in an exception"}
+    broken = effect.get(failed.failure, f"violates the invariant {failed.failure}")
     yield Line(f"FOUND  a trace of {counted(len(failed.steps), 'step')} {broken}", "bad")
     after = f" after the first {explored.staged} steps" if explored.staged else ""
     bounds = explored.shortest
@@ -97,7 +96,7 @@ def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
     for number, step in enumerate(failed.steps, 1):
         text = _sentence(step) + (" again" if step.envelope and step.envelope in delivered else "")
         if answer := failed.answers.get(number):
-            text += f", and answers {show(answer.output) if answer.outcome == 'ok' else answer.outcome}"
+            text += f", and returns {show(answer.output) if answer.outcome == 'ok' else answer.outcome}"
         text += ", but its sync does not finish" * step.move.stalls
         text += f" (clock: {step.move.clock // MILLISECOND:,} ms)" * (step.move.clock != clock)
         clock = step.move.clock
@@ -114,5 +113,5 @@ def _sentence(step: Step) -> str:
         arguments = ", ".join(show(each) for each in (request.key, request.input) if each is not None)
         return f"{move.node} invokes {request.f}({arguments})"
     if move.verb == "fires":
-        return f"{move.node}: the timer {move.subject} fires"
+        return f"{move.node}: timer {move.subject} fires"
     return f"{move.node} is killed and restarts" + f" with {counted(move.keeps, 'unsynced write')}" * bool(move.keeps)

@@ -21,8 +21,8 @@ T = TypeVar("T")
 NAMED: Final = 3
 """The number of changed files that are named."""
 UNSEEDED: Final = (
-    "a program uses something that the seed does not decide: "
-    "a file outside its directory, numbers of inodes, the instruction rdrand, or the address of a Python object"
+    "a program uses something that the seed does not control: "
+    "a file outside its directory, inode numbers, the rdrand instruction, or the address of a Python object"
 )
 
 
@@ -54,11 +54,11 @@ def divergence(first: Observed, second: Observed, changes: Sequence[str] = ()) -
         changes = [*changes, *_changed_files(before.head.files, now.head.files)]
     causes = dict.fromkeys(cause for log in (before, now) if log is not None for cause in log.head.causes)
     if causes:
-        found.append(f"This does not repeat: {'; '.join(causes)}.")
+        found.append(f"Not deterministic: {'; '.join(causes)}.")
     if changes:
-        found.append(f"Changed since then: {'; '.join(changes)}.")
+        found.append(f"Changed since the recording: {'; '.join(changes)}.")
     elif now is not None and not causes:
-        found.append(f"No change of the code or the machine was found, so {UNSEEDED}.")
+        found.append(f"No change to the code or the machine was found, so {UNSEEDED}.")
     return [printable(sentence) for sentence in found if sentence]
 
 
@@ -71,10 +71,10 @@ def _first_operation(first: Sequence[Operation], second: Sequence[Operation]) ->
         return ""
     pair = _first_pair(*([(each.index, _operation(each)) for each in run] for run in (first, second)))
     if pair is None:
-        return "All operations are equal."
+        return "All operations are identical."
     number = next(each[0] for each in pair if each)
     old, new = (each[1] if each else "none" for each in pair)
-    return f"The first operation that differs is number {number}: it was {old}, and now is {new}."
+    return f"First differing operation: number {number}. Recorded: {old}. Now: {new}."
 
 
 def _operation(operation: Operation) -> str:
@@ -88,8 +88,8 @@ def _first_call(before: CallLog, now: CallLog) -> str:
         return "No system call differs, but the bytes that clients write are not compared."
     old, new = pair
     if old and new and old._replace(data=new.data) == new:
-        return f"The first system call that differs is {_call(old)}: it writes other bytes."
-    return f"The first system call that differs was {_call(old)}, and now is {_call(new)}."
+        return f"First differing system call: {_call(old)} writes different bytes."
+    return f"First differing system call. Recorded: {_call(old)}. Now: {_call(new)}."
 
 
 def _call(call: Call | None) -> str:

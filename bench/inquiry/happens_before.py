@@ -11,6 +11,7 @@ from splitbrain.reports.record import RunRecord
 from splitbrain.reports.trace.steps import Step
 
 from ..definition.test import Test
+from ..definition.world_names import mode_of
 from ..driving.preparation import prepare
 from ..judging.live_check import Watch
 from ..worlds.choice import kind_of_test
@@ -20,16 +21,16 @@ from .rerun import observed
 def happens_before(test: Test, plan: Plan, record: RunRecord) -> "nx.DiGraph[int]":
     """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
     if kind_of_test(test).inspect is None:
-        raise UsageError(f"happens_before() needs a simulated run, and this one ran in the world {test.world}")
+        raise UsageError(f"happens_before() needs a simulated run, but this one ran in {mode_of(test.world)} mode")
     if record.grade == "interrupted":
-        raise UsageError("happens_before() needs a complete run, and this one was interrupted: run the test again")
+        raise UsageError("happens_before() needs a complete run, but this one was interrupted: run the test again")
     prepared = prepare(test, plan)
     watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
     world, _ = observed(prepared, watch, lambda: None, windows=())
     if world.record().trace.hash != record.event_log:
         raise ContractError(
-            f"happens_before() repeats the run, and the repeat of {test.system} differed: "
-            "`splitbrain replay` of a kept run shows where"
+            f"happens_before() reruns the test, and the rerun of {test.system} differed: "
+            "`splitbrain replay` of a saved run shows where"
         )
     return _graph(world.observed.steps)
 

@@ -58,7 +58,7 @@ def take_snapshot(
     """
     test = prepared.test
     if not prepared.kind.abilities(test).traced:
-        raise UsageError(f"--stop-at is for real servers in --world simulated, and this run of {test.system} is none")
+        raise UsageError(f"--stop-at needs external programs in simulated mode, and this run of {test.system} has none")
     with explained(folder):
         shutil.rmtree(folder, ignore_errors=True)
         (folder / LOGS).mkdir(parents=True)
@@ -74,7 +74,7 @@ def take_snapshot(
             ending = drive(runner, world, watch, progress, prepared, until=began + time)
             if not ending.can_go_on:
                 last = TimeFormat(began).at(runner.summary.ended_at)  # The checks after that cannot be stopped.
-                end = ending.interrupted or f"the operations end at {last}: give an earlier time"
+                end = ending.interrupted or f"the operations end at {last}: pass an earlier time"
                 raise UsageError(f"--stop-at: {end}")
             stopped, processes = world.now - began, cast(TracedWorld, world).release()
             progress(Progress("writing core files", world.now, runner.operations))
@@ -94,7 +94,7 @@ def take_snapshot(
 def _cores(server: str, ids: Sequence[int], folder: Path) -> Iterator[Core | str]:
     """For each of a server's stopped processes its core file, or a sentence on why it has none."""
     if shutil.which("gdb") is None:
-        yield "there are no core files, because gdb is not installed: install it, and replay again"
+        yield "no core files were written, because gdb is not installed: install it, and replay again"
         return
     for number, process in enumerate(ids, 1):
         path = folder / (f"{server}.core" if len(ids) == 1 else f"{server}-{number}.core")
@@ -109,6 +109,4 @@ def _cores(server: str, ids: Sequence[int], folder: Path) -> Iterator[Core | str
             yield f"{path.name} is missing: {error}"
             continue
         said = " ".join(done.stderr.decode(errors="replace").strip().splitlines()[-2:])
-        yield (
-            Core(server, program, path) if not done.returncode else f"{path.name} is missing, because gdb said: {said}"
-        )
+        yield (Core(server, program, path) if not done.returncode else f"{path.name} is missing: gdb failed: {said}")

@@ -37,9 +37,9 @@ class Exam:
 def lab_named(name: str, own: Lab | None, where: Path) -> Lab:
     """The lab that the file `where` names. Raises UsageError unless it is `own`, or a bundled one if that is None."""
     if own is not None and own.name != name:
-        raise UsageError(f"{where} is for the lab {name!r}, but --lab gives {own.name!r}")
+        raise UsageError(f"{where} is for the lab {name!r}, but --lab specifies {own.name!r}")
     if own is None and name not in LABS:
-        raise UsageError(f"{where}: {name!r} is none of the labs {', '.join(LABS)}: give its folder with --lab")
+        raise UsageError(f"{where}: {name!r} is not a bundled lab ({', '.join(LABS)}): pass its folder with --lab")
     return own or catalogue.bundled(name)
 
 

@@ -93,9 +93,9 @@ def _advice(exam: Exam, mark: Mark) -> list[str]:
     """The lines for a student about a failed case."""
     if mark.seed is None:
         return [printable(mark.reason)] if mark.reason else []
-    lines = [f"The case: {exam.cases[mark.number - 1].summary}", f"What failed: {mark.reason}"]
+    lines = [f"Case: {exam.cases[mark.number - 1].summary}", f"Failure: {mark.reason}"]
     if mark.number <= len(exam.lab.cases):
-        lines.append(f"To look for a seed that fails, add to `splitbrain lab check`: --case {mark.number} --seeds 100")
+        lines.append(f"To find a failing seed, run `splitbrain lab check` with --case {mark.number} --seeds 100")
     return [printable(line) for line in lines]
 
 

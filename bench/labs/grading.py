@@ -92,7 +92,7 @@ def failure(result: RunResult) -> str:
         raise KeyboardInterrupt
     if violation := violation_of(result):
         return violation.sentence
-    return f"the answers could not be judged: {record.sentence}" if record.grade == "unknown" else ""
+    return f"the history could not be checked: {record.sentence}" if record.grade == "unknown" else ""
 
 
 def _test(exam: Exam, number: int, folder: Path, seed: int) -> Test:
@@ -108,7 +108,7 @@ def _attempt(test: Test) -> str:
             raise error.__cause__ from None  # The machine is at fault, not the solution.
         return str(error)
     except Exception as error:  # Odd data of one solution must not end the grading of a class.
-        return f"the case could not be judged: {type(error).__name__}: {sentence_of(error)}"
+        return f"the case could not be checked: {type(error).__name__}: {sentence_of(error)}"
 
 
 def _command(exam: Exam, number: int, folder: Path, seed: int) -> str:

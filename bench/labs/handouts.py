@@ -24,7 +24,7 @@ def start(lab: Lab, folder: Path) -> list[str]:
     files |= {file.name: file.read_bytes() for file in (*lab.given, lab.folder / "solution.py")}
     for name in files:
         if (folder / name).exists():
-            raise UsageError(f"{folder / name} exists already: choose another folder")
+            raise UsageError(f"{folder / name} already exists: choose another folder")
     folder.mkdir(parents=True, exist_ok=True)
     for name, content in files.items():
         (folder / name).write_bytes(content)
@@ -37,7 +37,7 @@ def handout(lab: Lab, folder: Path) -> str:
         f"| {number} | `{each.name}` | {each.points} | {each.servers} | {each.summary} |"
         for number, each in enumerate(lab.cases, 1)
     ]
-    table = ["## Cases", "| | case | points | servers | what happens, and what is demanded |", "|---" * 5 + "|", *rows]
+    table = ["## Cases", "| | case | points | servers | scenario and requirements |", "|---" * 5 + "|", *rows]
     task, rules = (file.read_text("utf-8", "replace") for file in (lab.folder / "task.md", TEMPLATES / "rules.md"))
     for shared in SHARED:
         task = task.replace(f"{{{shared}}}", (TEMPLATES / f"{shared}.md").read_text("utf-8"))
@@ -53,7 +53,7 @@ def lab_of(folder: Path, own: Lab | None = None) -> Lab:
     marker = folder / MARKER
     if name := lab_in(marker.read_bytes() if marker.is_file() else b"") or (own and own.name):
         return lab_named(name, own, marker)
-    raise UsageError(f"{marker} does not name a lab: give a folder that `splitbrain lab start` wrote")
+    raise UsageError(f"{marker} does not name a lab: pass a folder created by `splitbrain lab start`")
 
 
 def lab_in(marker: bytes) -> str:

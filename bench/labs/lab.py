@@ -7,10 +7,7 @@ from importlib import import_module
 from types import ModuleType
 from typing import Final
 
-from msgspec import structs
-
 from splitbrain.checkers.checker import Budget, Checker
-from splitbrain.checkers.signatures import Signatures, signatures_of
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History
@@ -19,7 +16,6 @@ from ..definition import catalogue
 from ..definition.generators import Each
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
-from ..judging.guarded_checker import Guarded
 from .scenario import Scenario, play
 
 LABS: Final = ("ping_pong", "exactly_once", "primary_backup", "paxos", "raft", "sharded", "transactions")
@@ -80,7 +76,7 @@ def case(part: Part, points: int, *, servers: int | None = None, clients: int = 
         name=script.__name__,
         summary=" ".join((script.__doc__ or "").split()),
         calls=lambda test, random: Calls(Each(()), ()),
-        checkers=tuple(map(_with_script, checkers)),
+        checkers=checkers,
         script=partial(play, script, part.rules),
         part=part,
         points=points,
@@ -93,7 +89,7 @@ def case(part: Part, points: int, *, servers: int | None = None, clients: int = 
 def cases_of(lab: str) -> tuple[Case, ...]:
     """The public cases of a lab. Raises UsageError if there is no such lab."""
     if lab not in LABS:
-        raise UsageError(f"there is no lab {lab!r}: choose from {', '.join(LABS)}, or give a lab's folder")
+        raise UsageError(f"there is no lab {lab!r}: choose from {', '.join(LABS)}, or pass a lab's folder")
     return cases_in(import_module(f".cases.{lab}", __package__))
 
 
@@ -114,17 +110,4 @@ class _ByScript:
     name = "history"
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        return Verdict(self.name, Validity.VALID, "the case itself judges the answers")
-
-
-class _WithScript(Guarded):
-    """A checker that leaves some operations to others. In a case, the script judges their answers."""
-
-    def signatures(self, history: History) -> Signatures:
-        declared = super().signatures(history) or {}
-        return {f: structs.replace(each, judged=True) for f, each in declared.items()}
-
-
-def _with_script(checker: Checker) -> Checker:
-    declared = signatures_of(checker, History()) or {}
-    return checker if all(each.judged for each in declared.values()) else _WithScript(checker)
+        return Verdict(self.name, Validity.VALID, "the case itself checks the responses")

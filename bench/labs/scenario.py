@@ -43,7 +43,7 @@ def play(
 ) -> None:
     """Run a script to its end, or to the first demand that is not met."""
     if not isinstance(world, Simulation):
-        raise UsageError("a lab case runs only in the simulated world")
+        raise UsageError("a lab case runs only in simulated mode")
     scenario = Scenario(runner, world, test)
     try:
         scenario.wait(10)

@@ -17,7 +17,7 @@ from splitbrain.systems.node import ClientNode, Context, Message, Node, Storage
 
 LARGEST: Final = 1 << 20
 """The maximum size of all files of a solution, in bytes."""
-TOO_LARGE: Final = f"the Python files have more than {LARGEST >> 20} MB: remove some"
+TOO_LARGE: Final = f"the Python files exceed {LARGEST >> 20} MB: remove some"
 VALUE: Final = bool | int | float | str | tuple["Value", ...] | None
 """`Value` as a type that can be part of a union, as in `Message | Value`."""
 
@@ -33,7 +33,7 @@ def read_sources(folder: Path, given: Iterable[Path]) -> dict[str, bytes]:
     files = sorted(each for each in folder.glob("*.py") if each.stem.isidentifier())
     for file in files:
         if file.is_symlink() or not file.is_file():  # A link could lead to the secret, or to the reference.
-            raise UsageError(f"{file} is not an ordinary file: replace it by one")
+            raise UsageError(f"{file} is not a regular file: replace it with one")
     if folder / "solution.py" not in files:
         raise UsageError(f"{folder} has no solution.py: begin with `splitbrain lab start LAB FOLDER`")
     if sum(file.stat().st_size for file in files) > LARGEST:
@@ -83,5 +83,5 @@ def node_class(name: str, *, client: bool) -> type[Node]:
 def _import(name: str, *arguments: Any, **options: Any) -> ModuleType:
     if name.startswith(f"{CONTRACT.__name__}."):
         package = ".".join(name.split(".")[:2])
-        raise ModuleNotFoundError(f"a solution cannot import {package}: the handout lists what it can", name=package)
+        raise ModuleNotFoundError(f"a solution cannot import {package}: see the list in the handout", name=package)
     return CONTRACT if name == CONTRACT.__name__ else builtins.__import__(name, *arguments, **options)

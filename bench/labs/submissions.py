@@ -162,7 +162,7 @@ def _chosen(files: Collection[PurePosixPath], lab: str, read: Read) -> PurePosix
     best = min(ranks.values())
     first, *others = sorted(folder for folder in ranks if ranks[folder] == best)
     if others:
-        raise UsageError(f"it has a {SOLUTION} in {str(first)!r} and in {str(others[0])!r}: hand in only one")
+        raise UsageError(f"it has a {SOLUTION} in {str(first)!r} and in {str(others[0])!r}: submit only one")
     return first
 
 
@@ -199,4 +199,4 @@ def _read(file: Path) -> bytes:
 
 def _require_ordinary(file: Path) -> None:
     if file.is_symlink() or not file.is_file():  # A link could lead to the secret, or to the reference.
-        raise UsageError(f"{name_of(file)} is not an ordinary file: replace it by one")
+        raise UsageError(f"{name_of(file)} is not a regular file: replace it with one")

@@ -41,7 +41,7 @@ class Workers:
                 process.kill()
         self._pool.shutdown()
         if isinstance(error, BrokenExecutor):
-            raise WorldError("a process that runs cases was killed: use fewer --jobs if memory is short") from None
+            raise WorldError("a worker process was killed: use fewer --jobs if memory is short") from None
 
     def begin(self, tasks: Sequence[Callable[[], T]]) -> list[Callable[[], T]]:
         """Begin the tasks in order. Returns a function for each, which waits for its result."""

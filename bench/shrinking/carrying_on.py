@@ -46,7 +46,7 @@ def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult
     named = families(test, prepared.system, prepared.deployment, prepared.kind)
     allowed = [family for family in FAMILIES if family in named]
     if not allowed:
-        return result, "No client got a wrong answer. That may take partitions or kills, and this test has none."
+        return result, "No client-visible violation. One may require partitions or kills, which this test lacks."
     investigation.subject = result
     random, deadline, repeats = stream(test.seed, "carrying on"), processor_time() + SECONDS, 0
     while repeats < REPEATS and not (repeats and processor_time() > deadline):
@@ -54,19 +54,19 @@ def carry_on(result: RunResult, investigation: Investigation) -> tuple[RunResult
             break
         plan = _with_further_faults(result.plan, sign.source, allowed, random)
         try:
-            repeat = investigation.rerun(test, plan, purpose="with further faults")
+            repeat = investigation.rerun(test, plan, purpose="with additional faults")
         except OutOfTime:
             break
         repeats += 1
         failure = failure_of(repeat)
         if failure is not None and failure.kind == "answer" and sign.is_same(first_sign(repeat)):
             return repeat, (
-                f"In the recorded run, the invariant {sign.finder} broke and no answer was wrong. "
-                "Further faults have carried it on to this wrong answer."
+                f"The original run violated only the invariant {sign.finder}. "
+                "Additional faults turned that into this client-visible violation."
             )
     return result, (
-        f"No client got a wrong answer, nor in {counted(repeats, 'repeat')} with further faults (at most {SECONDS:g} s "
-        "of CPU time). To search for one, use --goal linearizable --until-failure."
+        f"No client-visible violation in this run or {counted(repeats, 'rerun')} with additional faults "
+        f"(limit: {SECONDS:g} s of CPU time). To search for one, use --fail-on linearizable --until-failure."
     )
 
 

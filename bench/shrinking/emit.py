@@ -35,9 +35,9 @@ LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests")
 TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
 LINE: Final = 88
 """So many characters stand in a line, as formatters have it."""
-WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is made in the folder of its run."
+WHY_FOLDER: Final = "A Test reads its defaults from its system, so it is created in the directory of its run."
 WHY_ORIGINAL: Final = (
-    "This is the run before shrinking. It depends less on the exact timing of the server. To be sure of a fix, also "
+    "The original run, before shrinking. It depends less on the server's exact timing. To confirm a fix, also "
     "search again:"
 )
 

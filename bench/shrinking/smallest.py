@@ -75,7 +75,7 @@ class Shrinking:
             trial_log=self.smallest.record.event_log,
             blamed=len(plan.blamed),
             carried_on=self._carried_on,
-            place=f"in the walk before shrinking, {place}" if plan.walk and place else "",
+            place=f"in the original run, {place}" if plan.walk and place else "",
         )
 
     def store(self, where: Path) -> RunResult:
@@ -97,7 +97,7 @@ class Shrinking:
         size = size_of(self.smallest)
         left = f"{counted(size.operations, 'operation')} and {counted(size.faults, 'fault')} left"
         spent = self._investigation.allowance.words
-        phase = f"shrinking, {left} after {spent}; trial {len(self.checkpoint.tried) + 1}"
+        phase = f"shrinking, {left} after {spent}; attempt {len(self.checkpoint.tried) + 1}"
         self._investigation.progress(Progress(phase, 0, 0, KEEPS))
 
 
@@ -114,7 +114,7 @@ def keep_smallest(
     shrunk = Shrunk(None, 0) if is_too_long else shrinking.search(processes)
     small = None
     if shrunk.result is not None and (shrunk.finished or size_of(shrunk.result) != size_of(result)):
-        investigation.progress(Progress("repeating the smallest run, for its logs and its story", 0, 0, KEEPS))
+        investigation.progress(Progress("rerunning the smallest run to record its logs and trace", 0, 0, KEEPS))
         small = _kept(shrinking, shrunk, directory / SMALLEST, investigation)
         if small is None:
             return None, False

@@ -23,7 +23,7 @@ def half_is_lost(run: Scenario) -> None:
 
 @case(STORE, 2)
 def no_network(run: Scenario) -> None:
-    """An operation must not be answered while the server cannot be reached, but afterwards."""
+    """An operation must not complete while the server is unreachable, and must complete afterward."""
     stores.reads(run)
     run.isolate("s1")
     run.silence([run.append(), run.invoke("get", client=1)], 10_000, "the server could not be reached")
@@ -32,7 +32,7 @@ def no_network(run: Scenario) -> None:
 
 @case(STORE, 4, clients=4)
 def long_run(run: Scenario) -> None:
-    """Four clients work for 30 s while 10 % of the messages are lost. Each answer must come within 2 s."""
+    """Four clients work for 30 s while 10 % of the messages are lost. Each response is due within 2 s."""
     run.inject("messages.loss", rate=0.1)
     run.busy(stores.mixed(run), pause=150, within=2000)
     run.wait(30_000)
@@ -52,7 +52,7 @@ def old_replies_are_forgotten(run: Scenario) -> None:
 
 @case(STORE, 5)
 def restarts_after_replies(run: Scenario) -> None:
-    """The server restarts right after a client has its answer, 20 times."""
+    """The server restarts right after a client gets its response, 20 times."""
     for _ in range(20):
         stores.appends(run, run.random.randint(1, 12))
         run.restart()
@@ -80,7 +80,7 @@ def kills_during_syncs(run: Scenario) -> None:
 @case(STORE, 6)
 def killed_between_writes(run: Scenario) -> None:
     """During 350 appends the server is killed between two writes: at first in any handler, then in those that run
-    seldom. It restarts, and after the answer it restarts again."""
+    seldom. It restarts, and after the response it restarts again."""
     aim = None
     for done in range(350):
         if aim is None:

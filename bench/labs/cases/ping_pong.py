@@ -53,7 +53,7 @@ def dead_servers(run: Scenario) -> None:
 
 @case(PING_PONG, 4, clients=1)
 def no_network(run: Scenario) -> None:
-    """A ping must not be answered while its client reaches no server, but afterwards."""
+    """A ping must not complete while all servers are unreachable, and must complete afterward."""
     _pings(run, 1)
     run.isolate("c0")
     run.silence([run.invoke("ping", None, 0)], 2000, "the client could reach no server")

@@ -147,7 +147,7 @@ unreliable = case(STORE, 6, clients=4)(stores.unreliable)
 @case(STORE, 4, clients=1)
 def clients_remember_the_view(run: Scenario) -> None:
     """During 100 operations without faults, the view service gets at most 10 messages from the client, and at most two
-    in 25 ms from each server. Then the view service is cut off, and the store must still answer."""
+    in 25 ms from each server. Then the view service is cut off, and the store must still respond."""
     _members(run)
     begun, asked, pinged = run.now, run.world.sent(["c0"], ["vs"]), run.world.sent(run.servers, ["vs"])
     stores.appends(run, 100)
@@ -188,7 +188,7 @@ def quick_restarts(run: Scenario) -> None:
 
 @case(STORE, 6)
 def all_state_is_lost(run: Scenario) -> None:
-    """The primary and the backup are killed together, and restart later. No operation may be answered any more."""
+    """The primary and the backup are killed together, and restart later. No further operation may complete."""
     stores.appends(run)
     run.kill(*_members(run))
     ops = [run.invoke("get"), run.append(client=1)]

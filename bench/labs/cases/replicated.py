@@ -77,7 +77,7 @@ def speed(run: Scenario) -> None:
 
 
 def minority_waits(run: Scenario) -> None:
-    """The leader, a follower and two clients are cut off, and messages are duplicated. Only the majority may answer."""
+    """The leader, a follower and two clients are cut off, and messages are duplicated. Only the majority responds."""
     old = leader(run)
     run.duplicate(1.0, 20)
     run.isolate(old, run.others(old)[0], "c1", "c2")
@@ -97,7 +97,7 @@ def one_server_switches_sides(run: Scenario) -> None:
 
 
 def answers_survive_the_leader(run: Scenario) -> None:
-    """A follower misses an append. Right after the answer the leader dies, and the other follower restarts; 8 times."""
+    """A follower misses an append. After the response the leader dies, and the other follower restarts; 8 times."""
     for _ in range(8):
         old = leader(run)
         behind, witness = run.others(old)
@@ -127,7 +127,7 @@ def old_leader_rejoins(run: Scenario) -> None:
 
 
 def readers_during_failovers(run: Scenario) -> None:
-    """The leader dies right after it has answered an append, while ten clients read and messages are lost; 10 times."""
+    """The leader dies right after acknowledging an append, while ten clients read and messages are lost; 10 times."""
     for _ in range(10):
         old = leader(run)
         appends(run)
@@ -142,7 +142,7 @@ def readers_during_failovers(run: Scenario) -> None:
 
 
 def progressive_failure(run: Scenario) -> None:
-    """Two followers are cut off one after the other, and later two leaders. The last server alone must not answer."""
+    """Two followers are cut off one after the other, and later two leaders. The last server alone must not respond."""
     for leaders in (False, True):
         away: list[str] = []
         for _ in range(2):
@@ -155,7 +155,7 @@ def progressive_failure(run: Scenario) -> None:
 
 
 def majorities_take_turns(run: Scenario) -> None:
-    """Three servers answer an append and are killed. One of them and the other two must know it; 5 times."""
+    """Three servers acknowledge an append and are killed. One of them and the other two must know it; 5 times."""
     for _ in range(5):
         order = run.others()
         back = [run.kill(*order[:2])]
@@ -168,7 +168,7 @@ def majorities_take_turns(run: Scenario) -> None:
 
 
 def all_crash_under_load(run: Scenario) -> None:
-    """Busy clients see five crashes of all servers, and partitions into three parts. Answers are due afterwards."""
+    """Busy clients see five crashes of all servers, and partitions into three parts. Responses are due afterward."""
     run.unreliable()
     run.busy(mixed(run), pause=40)
     for _ in range(5):
@@ -239,7 +239,7 @@ def log_stays_short(run: Scenario) -> None:
 
 
 def moving_partitions(run: Scenario) -> None:
-    """Every 2 s, two other servers are cut off, and 10 % of the messages are lost. Each answer must come within 5 s."""
+    """Every 2 s, two other servers are cut off, and 10 % of the messages are lost. Each response is due within 5 s."""
     leader(run)
     run.inject("messages.loss", rate=0.1)
     run.busy(mixed(run), pause=150, within=5000)
@@ -251,19 +251,19 @@ def moving_partitions(run: Scenario) -> None:
 
 
 def leaders_are_cut_off(run: Scenario) -> None:
-    """Leaders are cut off, paused or delayed 40 times, often just after their election. Answers are due afterwards."""
+    """Leaders are cut off, paused or delayed 40 times, often just after their election. Responses are due afterward."""
     _under_turmoil(run, ("cut", "cut", "isolate", "hold", "pause"))
 
 
 def leaders_crash(run: Scenario) -> None:
-    """Leaders and other servers are killed or cut off 40 times, on an unreliable network. Answers are due
-    afterwards."""
+    """Servers, including leaders, are killed or cut off 40 times on an unreliable network.
+    Responses are due afterward."""
     run.unreliable()
     _under_turmoil(run, ("kill", "restart", "cut"))
 
 
 def slow_network(run: Scenario) -> None:
-    """For 15 s, most messages between servers are up to 1 s late, and some come twice. Answers are due afterwards."""
+    """For 15 s, most messages between servers are up to 1 s late, and some come twice. Responses are due afterward."""
     run.duplicate(0.3, 2000, "servers")
     leader(run)
     run.inject("messages.delay", rate=0.7, delay=1000 * MILLISECOND, shape="servers")

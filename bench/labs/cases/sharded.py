@@ -193,7 +193,7 @@ def constant_movement(run: Scenario) -> None:
 
 @case(STORE, 7, clients=5)
 def unreliable_movement(run: Scenario) -> None:
-    """Shards move for 4 s on an unreliable network, with duplicates up to 1 s late. Answers are due afterwards."""
+    """Shards move for 4 s on an unreliable network, with duplicates up to 1 s late. Responses are due afterward."""
     run.unreliable()
     run.duplicate(0.2, 1000)
     _while_moving(run, 40)
@@ -203,7 +203,7 @@ def unreliable_movement(run: Scenario) -> None:
 
 @case(STORE, 9, clients=5)
 def leaders_fail_during_movement(run: Scenario) -> None:
-    """Shards move while leaders are killed, cut off or paused 20 times. Answers are due afterwards."""
+    """Shards move while leaders are killed, cut off or paused 20 times. Responses are due afterward."""
     _while_moving(run, 50)
     replicated.turmoil(run, 20, ("kill", "cut", "isolate", "pause", "restart"), most=3)
     stores.recover(run, KEYS)

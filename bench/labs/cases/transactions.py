@@ -76,7 +76,7 @@ def two_groups(run: Scenario) -> None:
 
 @case(STORE, 7, clients=3)
 def groups_cannot_talk(run: Scenario) -> None:
-    """g1 cannot reach g2. A transaction between them waits, and those on other keys of one group are answered."""
+    """g1 cannot reach g2. A transaction between them waits, and those on other keys of one group complete."""
     keys = _pair(run)
     others = owned(run, "g1", 2)[1:], owned(run, "g2", 2)[1:]
     run.wait(500)
@@ -108,7 +108,7 @@ def unreliable(run: Scenario) -> None:
 
 @case(STORE, 9, clients=5)
 def slow_groups(run: Scenario) -> None:
-    """For 10 s, half of the messages between servers are up to 200 ms late. Answers are due afterwards."""
+    """For 10 s, half of the messages between servers are up to 200 ms late. Responses are due afterward."""
     _busy(run, 50)
     run.inject("messages.delay", rate=0.5, delay=200 * MILLISECOND, shape="servers")
     run.wait(10_000)
@@ -151,7 +151,7 @@ def constant_movement(run: Scenario) -> None:
 
 @case(STORE, 10, clients=5)
 def leaders_fail_during_movement(run: Scenario) -> None:
-    """Shards move while leaders are killed, cut off or paused 20 times. Answers are due afterwards."""
+    """Shards move while leaders are killed, cut off or paused 20 times. Responses are due afterward."""
     _busy(run, 40)
     shards.keep_moving(run, 500)
     replicated.turmoil(run, 20, ("kill", "cut", "hold", "pause", "restart"), most=3)

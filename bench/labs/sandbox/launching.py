@@ -83,7 +83,7 @@ class Launcher:
             wire.send(self._control, self._sources)
             wire.receive(self._control.recv)
         except (OSError, EOFError):
-            raise HandlerError("the Python files cannot be compiled within the limits of time and memory") from None
+            raise HandlerError("the Python files cannot be compiled within the time and memory limits") from None
 
     def _end(self) -> None:
         self._control.close()

@@ -104,7 +104,7 @@ class Packer:
 
     def _extension(self, data: Any, depth: int) -> object:
         if depth * len(data.data) > COPIES:
-            raise ContractError("a large message lies inside too many others")
+            raise ContractError("a large message is nested too deeply")
         if data.code == _SET:
             return frozenset(self.unpacked(_decode(data.data), depth))
         signature, fields = _decode(data.data)

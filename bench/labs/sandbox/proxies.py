@@ -95,7 +95,7 @@ class Sandbox:
         except (OSError, EOFError) as error:
             refusal = str(error) or "its process has ended"
         if refusal:
-            raise WorldError(f"the sandbox does not start: {refusal}")
+            raise WorldError(f"the sandbox failed to start: {refusal}")
         return self._channels[name]
 
     def class_of(self, path: str, signature: str) -> type[Message]:

@@ -4,7 +4,7 @@ from splitbrain import Message
 
 SERVER = "s1"
 RETRY = 50_000_000
-"""A good time for a client to wait for a reply, in nanoseconds."""
+"""The suggested client retry timeout, in nanoseconds."""
 
 
 class Request(Message):

@@ -4,9 +4,9 @@ from splitbrain import ClientNode, Context, Invocation, Message
 
 VIEW_SERVICE = "vs"
 PING_INTERVAL = 25_000_000
-"""The time between two pings of a server, in nanoseconds."""
+"""The ping interval, in nanoseconds."""
 RETRY = 50_000_000
-"""A good time for a client to wait for a reply, in nanoseconds."""
+"""The suggested client retry timeout, in nanoseconds."""
 
 
 class Incarnation(Message):
@@ -28,7 +28,7 @@ NO_VIEW = View(0, None, None)
 
 
 class Ping(Message):
-    """A server is alive, and goes by the view with the number `view`.
+    """A server is alive, and its current view number is `view`.
 
     `synced` counts only from the backup: it has the state of that view. `heard` is the
     latest `ViewReply.time` that the server has received. A view service can use it to

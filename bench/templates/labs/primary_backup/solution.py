@@ -20,7 +20,7 @@ class Server(Node):
         self.view = NO_VIEW
 
     def start(self, ctx: Context) -> None:
-        """Begin to ping the view service."""
+        """Start pinging the view service."""
 
     def role(self) -> str:
         return "idle"

@@ -5,11 +5,11 @@ from zlib import crc32
 from splitbrain import Message
 
 RETRY = 50_000_000
-"""A good time for a client to wait for a reply, in nanoseconds."""
+"""The suggested client retry timeout, in nanoseconds."""
 HEARTBEAT = 50_000_000
-"""A good time between two heartbeats of a leader."""
+"""The suggested heartbeat interval."""
 ELECTION = (150_000_000, 300_000_000)
-"""Good bounds for the random time after which a silent leader is replaced."""
+"""The suggested bounds of the randomized election timeout."""
 SHARDS = 6
 
 
