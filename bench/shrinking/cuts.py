@@ -5,7 +5,8 @@ They propose tests as the steps of `steps.py` do, but they are given the clues o
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace as changed
-from itertools import chain, islice
+from itertools import accumulate, chain, cycle, islice
+from operator import or_
 from typing import Final
 
 from msgspec.structs import replace
@@ -14,6 +15,7 @@ from splitbrain.checkers.checker import StreamedChecker
 from splitbrain.nemesis.family import REQUESTS
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.reports.failure import failure_of
+from splitbrain.systems.random_streams import stream
 
 from ..definition.test import Test
 from ..driving.preparation import resolve
@@ -33,6 +35,10 @@ LIKELY: Final = 0.9
 """The chance that a request of the evidence is needed."""
 LITTLE: Final = 16
 """So many faults or requests can be tried one by one."""
+REROLLS: Final = 40
+"""The number of rounds in which the most suspect requests get different timing."""
+PADDING: Final = 4
+"""The most requests in a small padding."""
 
 
 def guesses(clues: Clues) -> Iterator[Test]:
@@ -142,17 +148,31 @@ def requests_near_evidence(clues: Clues) -> Proposals:
             return
 
 
-def cores(clues: Clues) -> list[Test]:
-    """Tests with only the requests that the failure probably needs, the smallest first.
+def without_rejected_requests(clues: Clues) -> Proposals:
+    """Remove rejected requests. Most cause no traffic between servers, so the timing is preserved."""
+    test, operations = _on_time(clues), operations_of_requests(clues.run, clues.run.test)
+    rejected = {place for place, each in operations.items() if each.outcome == "fail" and each.error}
+    kept = (set(range(len(test.requests))) - rejected) | next(suspects(clues))
+    if 0 < len(kept) <= MOST * len(test.requests):
+        yield _with_only(clues, test, kept)
 
-    These are the counterexample, the counterexample with the next suspects, and all requests for its keys.
+
+def rerolled_cores(clues: Clues) -> Iterator[Test]:
+    """Tests with little more than the most suspect requests, each with different timing.
+
+    Each message takes the next random delay of its link, so even an unrelated request can decide a race, and removing
+    requests one by one keeps losing the failure. Small tests are cheap, so many timings can be tried instead. Padding
+    with a few random requests shifts only the delays. Another seed also changes the leader and the draws of each fault.
     """
-    test, keys = _on_time(clues), {each.key for each in clues.evidence}
-    found = list(islice(_with_suspects(clues), GUESSES))
-    of_keys = {place for place, each in enumerate(test.requests) if each.key in keys}
-    if 0 < len(of_keys) <= MOST * len(test.requests):
-        found.append(_with_only(clues, test, of_keys))
-    return sorted(dict.fromkeys(found), key=lambda core: len(core.requests))
+    test, random = _on_time(clues), stream(clues.run.test.seed, "shrinking", "padding")
+    most = int(MOST * len(test.requests))
+    cores = [core for core in accumulate(islice(suspects(clues), GUESSES), or_) if 0 < len(core) <= most]
+    for seed, core in enumerate(islice(cycle(cores), REROLLS)):
+        others = [place for place in range(len(test.requests)) if place not in core]
+        for size in (random.randint(1, PADDING), len(others) // 4):
+            padding = random.sample(others, min(size, most - len(core)))
+            yield _with_only(clues, test, core.union(padding))
+        yield replace(_with_only(clues, test, core), seed=seed)
 
 
 def fewer_requests_of_check(clues: Clues) -> Proposals:

@@ -11,12 +11,11 @@ from functools import partial
 from typing import Final, TypeAlias
 
 from ..definition.test import Test
-from ..run import RunResult
 from . import cuts
 from .clues import Clues, clues_of, has_evidence
 from .excerpts import early_excerpt, last_scene, late_excerpt, requests_at_once, requests_before_fault
 from .recorded import chosen
-from .scenes import SHORT_WALK, fewer_walk_scenes, light_tails, plainer_scenes, shorter_walks, walk_tails
+from .scenes import fewer_walk_scenes, light_tails, plainer_scenes, shorter_walks, walk_tails
 from .steps import FINE, SMALL, Proposals, Reduction
 from .stretches import beginnings_with_end, with_short_waits
 from .trials import Trials
@@ -28,12 +27,10 @@ FEW_SEEDS, MANY_SEEDS = 4, 24
 """How many other seeds a test is tried with: at first, and if the failure needs luck."""
 POLISH: Final = 15
 """The steps that only make a test easier to read may cost as much as so many repeats of the failed run."""
-WALK, CORES, RESTART = 30, 24, 15
+WALK, REROLL, RESTART = 30, 15, 15
 """The separate budgets of three passes, in reruns of the failed run."""
-CORE_SEEDS: Final = 64
-"""The most seeds for a test with only the likely requests."""
-SMALL_WALK, SMALL_TEST = 50, 8
-"""With at most so many operations, a walk or a test is not worth further passes."""
+FEW_SCENES, FEW_REQUESTS = 2, 8
+"""A walk or a test of this size is not worth further passes."""
 
 
 def schedule(seeds: int) -> list[Pass]:
@@ -43,10 +40,10 @@ def schedule(seeds: int) -> list[Pass]:
         _first_cut,
         _cuts(cuts.without_long_waits, cuts.last_fault_by_site, cuts.faults_near_failure, cuts.searched_end),
         _repeated(_cuts(cuts.shorter_run, cuts.without_long_waits, cuts.requests_near_evidence)),
-        _cuts(cuts.fewer_requests_of_check, cuts.fewer_scenes),
+        _cuts(cuts.without_rejected_requests, cuts.fewer_requests_of_check, cuts.fewer_scenes),
         _cuts(cuts.plain_faults, cuts.fewer_faults),
         _cuts(cuts.shorter_run),
-        *([_reseeded_core] if seeds else []),
+        *([_reroll] if seeds else []),
         _cuts(cuts.fewer_requests),
         _restart_while_large,
     ]
@@ -73,17 +70,11 @@ def finish(trials: Trials) -> None:
 
 
 def _shorter_walk(trials: Trials) -> None:
-    """Where attempts are costly, a walk is reduced by its scenes only while it is large."""
-
-    def is_large(walk: RunResult) -> bool:
-        return len(walk.plan.walk) > SHORT_WALK or len(walk.history) > SMALL_WALK
-
-    def reduce(walk: RunResult) -> bool:
-        return trials.first(light_tails(walk), FEW_SEEDS) or trials.first(shorter_walks(walk))
-
+    """Where attempts are costly, a walk is reduced by its scenes only until a few are left."""
     with trials.separate_budget(WALK):
-        while trials.smallest.plan.walk and is_large(trials.smallest):
-            if not reduce(trials.smallest) and not trials.first(shorter_walks(trials.smallest), FEW_SEEDS):
+        while len(trials.smallest.plan.walk) > FEW_SCENES:
+            attempts = (light_tails, FEW_SEEDS), (shorter_walks, 0), (shorter_walks, FEW_SEEDS)
+            if not any(trials.first(step(trials.smallest), seeds) for step, seeds in attempts):
                 return
 
 
@@ -98,16 +89,11 @@ def _smaller_walk(trials: Trials, seeds: int) -> None:
     trials.events_left = budget
 
 
-def _reseeded_core(trials: Trials) -> None:
-    """Look for a seed with which the likely requests fail alone.
-
-    Each message takes the next random delay of its link, so even an unrelated request can decide a race. Removing such
-    requests one by one keeps losing the failure. A few requests cost little to run, and some seed has that race too.
-    """
-    cores = cuts.cores(clues_of(trials.smallest)) if _is_large(trials) else []
-    for core in cores:
-        with trials.separate_budget(CORES // len(cores)):
-            if trials.first([core], CORE_SEEDS):
+def _reroll(trials: Trials) -> None:
+    """Look for a timing with which the most suspect requests fail almost alone."""
+    with trials.separate_budget(REROLL):
+        while _is_large(trials):
+            if not trials.first(cuts.rerolled_cores(clues_of(trials.smallest))):
                 return
 
 
@@ -115,7 +101,7 @@ def _restart_while_large(trials: Trials) -> None:
     """A request that seemed necessary may only have changed the timing of a larger test, so it gets another attempt."""
     while _is_large(trials):
         before = len(trials.smallest.test.requests)
-        _reseeded_core(trials)
+        _reroll(trials)
         with trials.separate_budget(RESTART):
             _cuts(cuts.shorter_run, cuts.fewer_faults, cuts.fewer_requests)(trials)
         if len(trials.smallest.test.requests) > cuts.MOST * before:
@@ -187,7 +173,7 @@ def _has_requests(trials: Trials) -> bool:
 
 
 def _is_large(trials: Trials) -> bool:
-    return _has_requests(trials) and len(trials.smallest.test.requests) > SMALL_TEST
+    return _has_requests(trials) and len(trials.smallest.test.requests) > FEW_REQUESTS
 
 
 def _size(test: Test) -> tuple[int, ...]:

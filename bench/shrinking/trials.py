@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from copy import copy
 from functools import partial
-from itertools import chain, tee
+from itertools import chain, takewhile, tee
 from typing import Final
 
 from msgspec.structs import replace
@@ -75,7 +75,7 @@ class Trials:
     def first(self, tests: Iterable[Test], seeds: int = 0) -> bool:
         """Whether one of the tests fails: the search goes on with the first that does."""
         (left,) = tee(tests, 1)  # which can be copied
-        for test in left:
+        for test in takewhile(lambda _: self.events_left > 0, left):
             for fails in self._with_each_seed(test, seeds, partial(copy, left)):
                 if fails or any(self._fails(each, ()) for each in with_later_value(self.failed, self._latest)):
                     return True

@@ -106,7 +106,7 @@ def test_after_ctrl_c_the_smallest_run_is_kept_without_a_repeat(monkeypatch, cap
     small, finished = keep_smallest(recorded, Path("run"), Interrupted(Allowance(1000), said.append))
     assert (small.test, finished) == (smaller[0].test, False)
     assert read_record(Path("run/smallest")).command == "splitbrain replay run/smallest"
-    assert said[0].phase.endswith("of at most 1000 s of CPU time; trial 1")
+    assert said[0].phase.endswith("of at most 1000 s of CPU time; attempt 1")
     assert all("Ctrl-C keeps" in each.waits for each in said)
 
 

@@ -52,7 +52,7 @@ def test_an_invariant_is_carried_on_with_faults_that_the_correct_system_survives
     carried, sentence = carry_on(unseen, Investigation())
     assert failure_of(carried).kind == "answer"
     assert carried.record.findings[0] == unseen.record.findings[0]
-    assert "carried it on to this wrong answer" in sentence
+    assert unseen.found_by[0] in sentence
     assert not run(replace(carried.test, bug=None, plan=carried.plan)).found_by
 
 
@@ -61,7 +61,7 @@ def test_a_search_in_vain_says_how_far_it_went(monkeypatch):
     harmless = first(seeds("sharded", bug="never-deletes"), lambda result: result.found_by == ("deleted",))
     carried, sentence = carry_on(harmless, Investigation(Allowance(1000)))
     assert carried is harmless
-    assert sentence.startswith("No client got a wrong answer, nor in 1 repeat with further faults (at most 3 s")
+    assert "1 rerun with additional faults (limit: 3 s" in sentence
 
 
 @pytest.mark.parametrize("one", [None, ("c3", 62, "read", "x", None, None)])

@@ -105,7 +105,7 @@ def test_nodes_share_no_memory_and_a_kill_takes_all_of_it() -> None:
 def test_a_link_in_a_solution_is_not_followed() -> None:
     Path("secret.py").write_text("SEEDS = [1]")
     (pinging("pass") / "seeds.py").symlink_to(Path("secret.py").resolve())
-    assert "not an ordinary file" in marked(Path("mine")).reason
+    assert "not a regular file" in marked(Path("mine")).reason
 
 
 @pytest.mark.slow
@@ -378,7 +378,7 @@ def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.
     assert "lab check . --lab ../../tickets" in Path("all/ada/HANDOUT.md").read_text()
     Path("all/bob/solution.py").write_text(TICKETS.replace("ctx.storage.sync()", "pass"))
     assert main.run(["lab", "check", "all/ada"]) == 254
-    assert "give its folder with --lab" in capsys.readouterr().err
+    assert "pass its folder with --lab" in capsys.readouterr().err
     assert main.run(["lab", "check", "all/ada", "--lab", "tickets", "--trusted"]) == 0
     Path("secret.py").write_text('from cases import TICKETS\nLAB, SEEDS = "tickets", [7]')
     assert main.run(["lab", "grade", "all", "--lab", "tickets", "--secret", "secret.py", "--workers", "2"]) == 0

@@ -57,7 +57,7 @@ def test_only_the_modules_of_a_zip_file_are_unpacked(tmp_path: Path) -> None:
     handed_in(tmp_path / "ada/lab.zip", {"m/solution.py": "", "m/log.py": "", "m/a.txt": "", "m/../../up.py": ""})
     solution_in(tmp_path / "ada", "raft", tmp_path / "out/ada")
     assert sorted(each.name for each in tmp_path.rglob("*.*")) == ["lab.zip", "log.py", "solution.py"]
-    with pytest.raises(UsageError, match="more than 1 MB"):
+    with pytest.raises(UsageError, match="exceed 1 MB"):
         solution_in(handed_in(tmp_path / "big.zip", {"solution.py": " " * (2 << 20)}), "raft", tmp_path / "out/big")
 
 
@@ -65,7 +65,7 @@ def test_a_loose_file_counts_but_a_link_does_not(tmp_path: Path) -> None:
     (tmp_path / "ada_1.py").write_text("right")
     assert (solution_in(tmp_path / "ada_1.py", "raft", tmp_path / "out/a") / "solution.py").read_text() == "right"
     (tmp_path / "bob.py").symlink_to("ada_1.py")
-    with pytest.raises(UsageError, match="not an ordinary file"):
+    with pytest.raises(UsageError, match="not a regular file"):
         solution_in(tmp_path / "bob.py", "raft", tmp_path / "out/b")
 
 

@@ -111,8 +111,8 @@ def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path:
     assert result.grade == "invalid"
     assert "a rerun differed" in result.record.again
     operation, call, cause = result.record.warnings[-3:]
-    assert operation.startswith("The first operation that differs is number 0")
-    assert re.match(r"The first system call that differs is write of n0 .* at [\d.]+ s: it writes other bytes", call)
+    assert operation.startswith("First differing operation: number 0")
+    assert re.match(r"First differing system call: write of n0 .* at [\d.]+ s writes different bytes", call)
     assert f"the contents of {tmp_path / 'outside'}, which" in cause
 
 

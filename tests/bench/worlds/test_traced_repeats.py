@@ -182,8 +182,8 @@ def test_a_replay_that_differs_says_where_and_why_and_promises_nothing(tmp_path:
     assert "NOT the same as recorded" in replayed
     for said in (replayed, explained):
         assert "Reproduce:" not in said
-        assert re.search(r'first operation that differs is number 0: it was .*"before".*, and now is .*"after!"', said)
-    assert re.search(r"first system call that differs is write of n0 .* at [\d.]+ s", replayed)
+        assert re.search(r'First differing operation: number 0. Recorded: .*"before".* Now: .*"after!"', said)
+    assert re.search(r"First differing system call: write of n0 .* at [\d.]+ s", replayed)
     assert f"the contents of {outside}" in replayed
 
 

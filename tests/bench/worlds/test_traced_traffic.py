@@ -76,5 +76,5 @@ def test_a_time_after_the_end_is_refused(
     recorded: RunResult, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert command(["replay", str(recorded.directory), "--runs-dir", str(tmp_path), "--stop-at", "1h"]) > 1
-    assert "give an earlier time" in capsys.readouterr().err
+    assert "pass an earlier time" in capsys.readouterr().err
     assert not list(tmp_path.glob("*/*"))
