@@ -44,7 +44,7 @@ def simulated(name, **options):
 )
 def test_servers_that_never_reach_each_other_are_named(name, tried, advice):
     warning = simulated(name, time="1s").record.warnings[0]
-    assert warning.startswith(f"n1, n2, n3 exchanged nothing with another server; n1 tried {tried}, where")
+    assert warning.startswith(f"n1, n2, n3 exchanged nothing with another server; n1 tried {tried}, but")
     assert advice in warning
 
 

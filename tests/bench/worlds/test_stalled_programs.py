@@ -46,7 +46,7 @@ def stalled(folder: Path, *command: str, chance: float | None = 0.5, longest: in
         if chance is not None:
             host.simulation.ask_at_stall_points(decide)
         output = host.run(*command, seconds=3600)
-    assert not [each for each in host.simulation.warnings if re.search(r"refused|not understood", each)]
+    assert not [each for each in host.simulation.warnings if re.search(r"refused|cannot be analyzed", each)]
     return Stalled(output, host.machine.code, stalls, host.simulation.calls(), host.simulation.forced)
 
 
