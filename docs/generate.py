@@ -37,10 +37,17 @@ DEFAULT_IN_HELP = re.compile(r"\s*\[default: (.*)\]")
 
 IN_FULL = {
     "Run and check": ("run", "verify", "seeds", "check", "load"),
-    "Describe a test": ("Test", "Request", "Fault", "Trigger", "Plan", "Scene"),
-    "Declare a system": ("store", "Response", "service", "external", "Tolerance", "Monitor"),
+    "Describe a test": ("Test", "Request", "Fault", "Trigger", "Plan"),
+    "Declare a system": ("store", "Response", "service", "external", "Adapter", "Tolerance"),
+    "Write a protocol": (
+        *("System", "Deployment", "FaultModel", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"),
+    ),
+    "Search internals": ("Scene",),
 }
 """The names that users write most. The other public names are only listed."""
+
+INTERFACES = ("Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor")
+"""The classes that users implement or receive. Their members are listed instead of their arguments."""
 
 SUBJECTS = {
     "bench": "runs and workloads",
@@ -92,7 +99,7 @@ def commands() -> str:
         sections += [_table(("option", "meaning"), rows)] if rows else []
         for first, flags_of_both in shared.items():
             offered = [flag for flag in own[first] if flag not in own.get(name, ())]
-            sections.append(f"As in `{first}`: {_some_of(offered, flags_of_both)}.")
+            sections.append(f"Shared with `{first}`: {_some_of(offered, flags_of_both)}.")
     return "\n\n".join(sections)
 
 
@@ -103,10 +110,10 @@ def api() -> str:
         for name in names:
             value = getattr(splitbrain, name)
             description = _prose(value.__doc__).partition("\nArgs:\n")[0].strip()
-            sections += [f"### {name}", description, _arguments(value) if name != "Monitor" else ""]
+            sections += [f"### {name}", description, _members(value) if name in INTERFACES else _arguments(value)]
     shown = {name for names in IN_FULL.values() for name in names}
     rows: dict[str, list[str]] = {subject: [] for subject in SUBJECTS.values()}
-    for name in sorted(splitbrain._HOME.keys() - shown, key=lambda name: (name.lower(), name)):
+    for name in sorted(splitbrain._HOME.keys() - shown - {"Database"}, key=lambda name: (name.lower(), name)):
         rows[SUBJECTS[splitbrain._HOME[name].partition(".")[0]]].append(f"`{name}`")
     others = _table(("subject", "names"), [(subject, ", ".join(names)) for subject, names in rows.items()])
     return "\n\n".join(filter(None, [*sections, "## Other names", others]))
@@ -135,9 +142,9 @@ def faults_by_world() -> str:
             "simulated Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}, "world": "simulated"}),
             "simulated server": (("etcd",), {"world": "simulated"}),
             "simulated application": ((str(TEMPLATES / "compose" / "compose.yaml"),), {"world": "simulated"}),
-            "local nodes": (nodes, {"world": "local", "network": "namespaces"}),
-            "local server": (("etcd",), {"network": "namespaces"}),
-            "local Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),
+            "real nodes": (nodes, {"world": "local", "network": "namespaces"}),
+            "real server": (("etcd",), {"network": "namespaces"}),
+            "real Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),
             "remote nodes": (nodes, hosts),
             "remote server": (("etcd",), {**hosts, "network": "proxies"}),
             "running cluster": ((str(cluster),), {}),
@@ -156,11 +163,11 @@ def shapes() -> str:
 
 def names() -> str:
     lists = {"bundled systems": catalogue.SYSTEMS, "workloads": catalogue.WORKLOADS}
-    return _table(("of", "names"), [(of, ", ".join(f"`{name}`" for name in each)) for of, each in lists.items()])
+    return _table(("category", "names"), [(of, ", ".join(f"`{name}`" for name in each)) for of, each in lists.items()])
 
 
 def levels() -> str:
-    return _table(("level", "promise"), [(f"`{level}`", promise) for level, promise in LEVELS.items()])
+    return _table(("level", "guarantee"), [(f"`{level}`", promise) for level, promise in LEVELS.items()])
 
 
 def anomalies() -> str:
@@ -227,6 +234,21 @@ def _arguments(value: Callable[..., object]) -> str:
     return _table(("argument", "type", "default", "meaning"), rows)
 
 
+def _members(interface: type) -> str:
+    """A table of the documented methods and properties that the class itself defines."""
+    rows = []
+    for name, member in vars(interface).items():
+        if name.startswith("_") or not member.__doc__:
+            continue
+        if isinstance(member, property):
+            rows.append((f"`{name}`", member.__doc__))
+        elif inspect.isfunction(member):
+            _, *parameters = inspect.signature(member).parameters.values()
+            untyped = ", ".join(str(each.replace(annotation=each.empty)) for each in parameters)
+            rows.append((f"`{name}({untyped})`", member.__doc__))
+    return _table(("member", "description"), rows) if rows else ""
+
+
 def _written_types(value: Any) -> dict[str, str]:
     """The types as the source spells them. A class accepts those of its `__init__` for type checkers, if it has one."""
     if value is splitbrain.Test:
@@ -255,13 +277,15 @@ def _as_option(name: str) -> str:
     option = OPTIONS[name]
     flag = next((flag for flag in option.flags if flag.startswith("--")), f"--{name.replace('_', '-')}")
     default = DEFAULT_IN_HELP.search(option.help)
-    return f"As `{flag}`.{default[0] if default else ''}"
+    return f"Same as `{flag}`.{default[0] if default else ''}"
 
 
 def _default(parameter: inspect.Parameter, written_type: str) -> str:
     default = parameter.default
     if default is parameter.empty:
         return "required"
+    if repr(default) == "<factory>":
+        return "empty"
     if default is MINORITY:
         return "a minority"
     if "Duration" in written_type and default:
@@ -272,7 +296,7 @@ def _default(parameter: inspect.Parameter, written_type: str) -> str:
 def _some_of(flags: Sequence[str], chosen: Sequence[str]) -> str:
     """The chosen flags, or the exceptions if that is shorter."""
     others = [flag for flag in flags if flag not in chosen]
-    start, listed = ("all other options but ", others) if 0 < len(others) < len(chosen) else ("", chosen)
+    start, listed = ("all other options except ", others) if 0 < len(others) < len(chosen) else ("", chosen)
     return start + ", ".join(f"`{flag}`" for flag in listed)
 
 

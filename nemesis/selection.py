@@ -7,6 +7,7 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.system import FaultModel, Share, Tolerance
 
 from .family import BY_NAME, DISKS, FAMILIES, LOSSY, OF_APPLICATIONS, STOPS, Family
+from .name_hints import closest_fault
 
 KINDS: Mapping[str, str] = {
     "partition": "some servers cannot reach others, in one or both directions",
@@ -256,5 +257,7 @@ def _named(name: str) -> Sequence[str]:
     found = [known for known in names if known == name or known.startswith(f"{name}.")]
     if not found:
         choices = f"swarm, none, or some of {', '.join(KINDS)}"
-        raise UsageError(f"faults: there is no {name!r}; use {choices} (`splitbrain list faults` has more)")
+        meant = closest_fault(name, (SWARM, NONE, *KINDS, *names))
+        hint = f"did you mean {meant}?" if meant else f"use {choices}"
+        raise UsageError(f"faults: there is no {name!r}; {hint} (`splitbrain list faults` has more)")
     return found

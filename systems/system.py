@@ -284,10 +284,7 @@ class Deployment:
     admin: Callable[[], ClientNode] | None = None
     platform: Platform | None = None
     client_options: tuple[str, ...] = ()
-    """The options of a test that `client` takes as keyword arguments."""
     shard_path: Callable[[str], tuple[object, ...]] | None = None
-    """For a sharded system, the attributes and keys under which a server has the shard of a key while it serves it,
-    such as `("store", "shards", 3)`. A report then shows which group owned the key over time."""
 
     def __post_init__(self) -> None:
         """Raises UsageError for servers without names."""

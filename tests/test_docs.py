@@ -138,7 +138,9 @@ def test_the_readme_is_short() -> None:
 def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
     sections = dict(re.findall(r"### (\w+)\n(.*?)(?=\n#)", (ROOT / "docs/reference/api.md").read_text(), re.DOTALL))
     assert '| `liveness` (keyword) | `Duration` or `None` | `"30s"` |' in sections["external"]
-    for name in sections.keys() - {"Monitor"}:
+    assert {"System", "Deployment", "FaultModel", "Node"} <= sections.keys()
+    assert "| `set_timer(name, delay, *args)` |" in sections["Context"]
+    for name in sections.keys() - {"Adapter", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"}:
         rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
         parameters = inspect.signature(getattr(splitbrain, name)).parameters
         assert [argument.lstrip("*") for argument in rows] == list(parameters), name

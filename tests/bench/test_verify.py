@@ -47,7 +47,7 @@ def test_a_failure_of_chosen_requests_shows_how_to_see_it_again_and_no_more(
     with pytest.raises(AssertionError) as raised:
         verify(system="primary_backup", bug="no-backup-ack", faults="none", requests=requests)
     *_, what, command = str(raised.value).splitlines()
-    assert what == "See it again, with a report:"
+    assert what == "Reproduce, with a report:"
     assert command.startswith("  splitbrain replay runs/verify/")
 
 
@@ -91,7 +91,7 @@ def test_a_failure_that_does_not_repeat_is_kept_as_it_was(tmp_path: Path) -> Non
 def test_a_failure_is_shown_where_nothing_can_be_kept(tmp_path: Path) -> None:
     (tmp_path / "runs").touch()
     requests = [Request("write", "x", 1, thread=0, at="26ms")]
-    with pytest.raises(AssertionError, match=r"(?s)^INVALID.*The run could not be kept: "):
+    with pytest.raises(AssertionError, match=r"(?s)^INVALID.*The run could not be saved: "):
         verify("primary_backup", bug="no-backup-ack", faults="none", requests=requests, runs_dir=tmp_path / "runs")
 
 

@@ -255,7 +255,7 @@ def test_a_prefix_names_all_its_families() -> None:
 @pytest.mark.parametrize(
     ("faults", "complaint"),
     [
-        ("kil", "there is no 'kil'; use swarm, none, or some of partition, kill"),
+        ("kil", "there is no 'kil'; did you mean kill"),
         ("kill,,pause", "there is no ''"),
         ("", "there is no ''"),
         ("swarm,kill", "kill is beyond the system's fault model"),

@@ -1,0 +1,150 @@
+"""Names from other tools get the right hint, and names from earlier releases keep working."""
+
+import json
+import shlex
+import shutil
+from pathlib import Path
+
+import pytest
+
+import splitbrain
+from splitbrain.bench.cli import hints, main
+from splitbrain.bench.cli.campaign_file import read
+from splitbrain.bench.cli.commands import COMMANDS, _load
+from splitbrain.bench.cli.list import KINDS
+from splitbrain.bench.cli.series import Series
+from splitbrain.bench.driving.replay_command import command
+
+SHORT = "ping_pong --faults none --operations 5 --seed 1 -j 1"
+
+
+@pytest.fixture
+def cli(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+
+    def call(line, code=0):
+        assert main.run(shlex.split(line)) == code
+        out, err = capsys.readouterr()
+        return err.splitlines()[-1] if code == 254 else out
+
+    return call
+
+
+@pytest.mark.parametrize(
+    ("line", "hint"),
+    [
+        ("test -w lin-kv", "`splitbrain run`"),
+        ("test-all", "`splitbrain campaign`"),
+        ("analyze", "`splitbrain check`"),
+        ("init", "`splitbrain new`"),
+        ("report", "`splitbrain show`"),
+        ("minimize", "`splitbrain shrink`"),
+        ("campain", "`splitbrain campaign`"),
+        ("raft", "`splitbrain run raft`"),
+        ("list nemeses", "`splitbrain list faults`"),
+        ("run --bin node", "`maelstrom`"),
+        ("run raft --nemesis=partition", "--faults?"),
+        ("run raft --nemisis partition", "--faults?"),
+        ("run raft --nemesis-interval 5", "--faults FILE"),
+        ("run raft --nodes 5", "--servers N"),
+        ("run raft --node-count 5", "--servers?"),
+        ("run raft --num_clients 5", "--clients?"),
+        ("run raft --time-limit 5", "--time?"),
+        ("explore raft --time-limit 5", "--for?"),
+        ("run raft --test-count 5", "--seeds?"),
+        ("run raft -w kv", "--workload?"),
+        ("run raft -x", "--until-failure?"),
+        ("campaign raft -x", "--max-failures 1?"),
+        ("run raft --resume", "`splitbrain campaign`"),
+        ("run maelstrom --consistency-models serializable", "-o consistency="),
+        ("check h.edn --consistency-models serializable", "--level?"),
+        ("run raft --faults partition-random-halves", "mean partition?"),
+        ("run raft --faults kill,hammer-time", "mean pause?"),
+        ("run raft --faults kill-primary", "mean kill?"),
+        ("run raft --faults strobe-clock", "mean clock?"),
+        ("run raft --faults all", "mean swarm?"),
+        ("run raft --workload lin-kv", "mean register?"),
+        ("run mvcc --workload list-append", "mean append?"),
+        ("run mvcc --workload rw-register", "mean rw?"),
+        ("run maelstrom --workload cas-register", "mean lin_kv?"),
+    ],
+)
+def test_hint(cli, line, hint):
+    assert hint in cli(line, 254)
+
+
+@pytest.mark.parametrize("line", ["dance", "run raft --color", "run raft --faults meteor", "run raft --workload wr"])
+def test_nothing_is_suggested_without_an_equivalent(cli, line):
+    assert "you mean" not in cli(line, 254)
+
+
+def test_hints_name_only_what_exists():
+    flags = {flag for name in COMMANDS for option in _load(name).params for flag in option.opts}
+    assert {meant.split()[0] for meant in hints.OPTIONS} <= flags
+    assert {meant.split()[0] for meant in hints.COMMANDS} <= {*COMMANDS, "--help", "--version"}
+
+
+def test_run_points_a_campaign_file_to_campaign(cli):
+    Path("stores.toml").write_text('[[tests]]\nsystem = "raft"')
+    assert "`splitbrain campaign stores.toml`" in cli("run stores.toml", 254)
+    Path("cluster.toml").write_text('client = "abacus"')
+    assert "campaign" not in cli("run cluster.toml", 254)
+
+
+def test_list_without_arguments_gives_an_overview(cli):
+    assert {"paxos", "etcd", "partition", *KINDS} <= {*cli("list").replace(",", " ").split()}
+    assert tuple(item["name"] for item in json.loads(cli("list --json"))["items"]) == KINDS
+
+
+@pytest.mark.parametrize(("limit", "runs"), [("1ms", 1), ("4s", 3)])
+def test_run_for_starts_seeds_until_the_time_has_passed(cli, monkeypatch, limit, runs):
+    monkeypatch.setattr(Series, "seconds", property(lambda series: series.count + 1.0))
+    assert json.loads(cli(f"run {SHORT} --for {limit} --json"))["grades"] == {"valid": runs}
+    assert "--seeds" in cli(f"run {SHORT} --for {limit} --seeds 2", 254)
+
+
+def test_an_interrupted_timed_run_does_not_pass(cli, monkeypatch):
+    def interrupt(series, row, tell=Series.tell):
+        tell(series, row)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Series, "tell", interrupt)
+    cli(f"run {SHORT} --for 1h", 2)
+
+
+def test_the_projects_campaign_length_does_not_apply_to_run(cli):
+    Path("pyproject.toml").write_text('[tool.splitbrain]\nfor = "1s"')
+    assert json.loads(cli(f"run {SHORT} --json"))["kind"] == "run"
+
+
+def test_former_and_current_names_describe_the_same_test(tmp_path):
+    def jobs(text):
+        (tmp_path / "c.toml").write_text(f'system = "raft"\n{text}')
+        return read(tmp_path / "c.toml").tests
+
+    [job] = jobs('mode = "real"\nfail-on = "linearizable"\nmax-states = 7')
+    assert jobs('world = "local"\ngoal = "linearizable"\nconfigurations = 7') == (job,)
+    assert (job.test.world, job.test.goal, job.budget[1]) == ("local", "linearizable", 7)
+    assert "--mode real" in command(job.test)
+    assert len(jobs('world = ["local", "simulated"]\n[[tests]]\nmode = "real"')) == 1
+
+
+def test_former_flags_work_but_are_not_in_the_help(cli):
+    cli(f"run {SHORT} --world simulated --goal all --configurations 99")
+    assert not [flag for flag in ("--world", "--goal", "--configurations") if flag in cli("run --help-all")]
+
+
+@pytest.mark.parametrize("function", [splitbrain.run, splitbrain.verify])
+def test_python_keywords(function):
+    test = function("ping_pong", faults="none", operations=5, mode="simulated", fail_on="linearizable").test
+    assert (test.world, test.goal) == ("simulated", "linearizable")
+    with pytest.raises(splitbrain.UsageError, match="mode"):
+        function("ping_pong", mode="real", world="simulated")
+
+
+def test_replay_names_a_downloaded_run_by_a_path_that_lasts(cli):
+    cli(f"run {SHORT} --runs-dir ci")
+    shutil.copytree("ci", "runs")  # It follows the link `latest`, as CI artifacts do.
+    recorded = Path(json.loads(cli("replay --json"))["recorded"])
+    cli(f"run {SHORT} --seed 2")
+    assert (recorded / "test.json").read_text() == Path("ci/latest/test.json").read_text()
