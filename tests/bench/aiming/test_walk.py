@@ -56,8 +56,7 @@ def test_only_a_reaction_to_a_peer_is_a_trigger(ending, sends, triggers):
 
 @needs_tracer
 @pytest.mark.slow
-@pytest.mark.parametrize(("flaw", "verdict"), [("none", "valid"), ("old-term-commits", "invalid")])
-def test_three_triggers_produce_figure_8_in_a_c_server(flaw, verdict, tmp_path, real_data):
+def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path, real_data):
     servers = real_data.parent / "servers"
     if not (servers / "quorum.c").exists():
         pytest.skip(f"{servers} has no quorum.c")
@@ -66,7 +65,8 @@ def test_three_triggers_produce_figure_8_in_a_c_server(flaw, verdict, tmp_path, 
     commit = Scene(ends_at="response")
     scenes = [replace(commit, writes=1, stranded=16), Scene(ends_at="broadcast", packets=2), commit]
     plan = Plan([], Outline("30s"), walk=scenes)
-    assert run(Test(adapter, options={"flaw": flaw}, plan=plan, keys=16, timeout="5s", seed=1)).grade == verdict
+    for flaw, verdict in (("none", "valid"), ("old-term-commits", "invalid")):
+        assert run(Test(adapter, options={"flaw": flaw}, plan=plan, keys=16, timeout="5s", seed=1)).grade == verdict
 
 
 @pytest.mark.parametrize(
