@@ -178,7 +178,7 @@ def test_a_program_may_have_spaces_in_its_path() -> None:
     [
         ("go run .", {}, r"build it first \(go build -o node \.\)"),
         ("cat 'node", {}, "no closing quotation"),
-        ("cat", {"faults": "between-writes", "beyond_tolerance": True}, "between-writes: .* not for programs"),
+        ("cat", {"faults": "between-writes", "beyond_tolerance": True}, "between-writes: .* not to external programs"),
     ],
 )
 def test_a_wrong_command_is_told_what_to_do(program: str, options: dict[str, Any], said: str) -> None:
