@@ -13,29 +13,30 @@ Rule = Literal["none", "restart", "redeliver", "admin"]
 
 
 class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_defaults=True):
-    """One step of a walk: at a packet between servers, its sender or its receiver leaves, and an absent server returns.
+    """One quorum churn step: the sender or receiver of a packet leaves the cluster, and an absent server returns.
 
-    A scene names servers only by their part in it, so it fits any place of a walk, and any seed.
-    The fields from `hides` on are for Python nodes and asyncio services.
+    A step names servers only by role, so it works at any position and with any seed. The fields from `hides` on are for
+    Python nodes and asyncio services.
 
     Args:
-        writes: The number of writes that clients get answered first. With 0 the scene is cut short: it does not wait
+        writes: The number of writes that must be acknowledged first. With 0 the step is cut short: it does not wait
             until clients are served, so it may end in the middle of an election.
-        packets: The number of packets after which the scene ends.
-        leaves: Which server of the last packet leaves: `leader` or `follower`. In an election, the one that spoke first
+        packets: The number of packets after which the step ends.
+        leaves: Which server of the last packet leaves: `leader` or `follower`. In an election, the one that sent first
             counts as the leader.
         by: The fault that takes this server away: `partition`, `kill` or `pause`.
         stranded: The number of writes that this server gets once it is cut off.
         restarts: Who restarts: `nobody`, the `survivor` of the two, the `absent` server as it returns, or `all`.
         loses_power: Whether that restart loses unsynced writes.
         returns: Which server returns, if several are absent: the one that left `first`, or `last`.
-        keeps_key: Whether the writes go to the key of the writes before them. That shows a write that is applied twice.
-        group: The group whose servers take part, in a system with several. The first scene decides for its whole walk.
+        keeps_key: Whether the writes go to the key of the writes before them. This exposes a write that is applied
+            twice.
+        group: The group whose servers take part, in a system with several. The first step decides for its whole run.
         ends_at: Which packets count: all `packets`, those that make a server send a `response` to a client (it has
             committed), or also those that make it `broadcast` to its peers (it was elected).
         hides: Whether the server that leaves is also cut off from clients, after its stranded writes.
         races: Whether all servers first return and are paused, so that their timers fire together.
-        rule: A further fault during the scene: `restart` a server after each reply of one class, `redeliver` old
+        rule: An additional fault during the step: `restart` a server after each reply of one class, `redeliver` old
             replies of that class, request an `admin` operation, or `none`.
         reply_class: The message class for the rule, counted from 0 in the order in which servers first reply with them.
     """

@@ -44,7 +44,7 @@ OPTIONS: Final = {
     "--for": "time-limit time duration budget total-time session-timeout splitbrain-time",
     "--servers": "node nodes server replicas cluster-size replication-factor",
     "--clients": "concurrency client threads c",
-    "--workload": "w test generator",
+    "--workload": "w test generator workloads",
     "--operations": "ops op requests steps ops-per-key writes-per-key",
     "--keys": "key",
     "--rate": "ops-per-second rps qps throughput",
@@ -55,6 +55,7 @@ OPTIONS: Final = {
     "--max-failures 1": "x exitfirst fail-fast failfast until-failure stop-on-failure",
     "--jobs": "n numprocesses processes workers parallel parallelism cores",
     "--junit": "junitxml junit-xml xml",
+    "--pcap": "tcpdump",
     "--coverage": "cov",
     "--verbose": "s capture debug log-level tb showlocals full-trace",
     "--json": "logging-json json-report",
@@ -109,6 +110,8 @@ ADVICE: Final = {
 LISTS: Final = {"faults": "nemesis nemeses", "systems": "databases dbs stores", "runs": "tests results failures"}
 
 _FILLERS: Final = ("num", "n", "number", "of", "count", "max", "limit")
+_SUBJECTS: Final = ("nemesis", "nemeses", "workload", "workloads", "concurrency", "isolation", "seed", "cov")
+"""Words that identify the option in a longer name, such as --nemesis-type."""
 _OWNERS: Final = ("run", "campaign", "check", "shrink", "explain", "replay")
 """The commands that are searched for an option that was passed to the wrong one."""
 
@@ -144,7 +147,8 @@ def option_hint(flag: str, command: click.Command, load: Callable[[str], click.C
         return f"Did you mean {meant}?"
     if owner := next((each for each in _OWNERS if flag in _flags(load(each))), None):
         return f"It is an option of `splitbrain {owner}`."
-    return hints.get(without_fillers) or hints.get(_similar(name, hints), "")
+    subjects = [word for word in name.split("-") if word in _SUBJECTS]
+    return next((hints[each] for each in (without_fillers, _similar(name, hints), *subjects) if each in hints), "")
 
 
 def closest(name: str, known: Iterable[str], other_names: Mapping[str, str]) -> str:

@@ -46,6 +46,7 @@ def cli(tmp_path, monkeypatch, capsys):
         ("run raft --nemesis=partition", "--faults?"),
         ("run raft --nemisis partition", "--faults?"),
         ("run raft --nemesis-interval 5", "--faults FILE"),
+        ("run raft --nemesis-type kill", "--faults?"),
         ("run raft --nodes 5", "--servers N"),
         ("run raft --node-count 5", "--servers?"),
         ("run raft --num_clients 5", "--clients?"),
