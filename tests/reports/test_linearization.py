@@ -41,7 +41,11 @@ def found(history, model):
                 "1": "the response fits, but then process 1's cas 1 to 2 cannot be linearized",
             },
         ),
-        ("set", [(0, "add", 3, None, "ok", 0, 1), (1, "read", None, (), "ok", 2, 3)], {"{3}": "the answer lacks {3}"}),
+        (
+            "set",
+            [(0, "add", 3, None, "ok", 0, 1), (1, "read", None, (), "ok", 2, 3)],
+            {"{3}": "the response lacks {3}"},
+        ),
         (
             "counter",
             [(0, "inc", None, 7, "ok", 1, 6), (1, "read", None, 1, "ok", 2, 3)],
