@@ -48,12 +48,12 @@ class Budget:
         given: Any = self.seconds
         seconds = seconds_of("the budget", given)
         if seconds is not None and (not _is_number(seconds) or not 0 <= seconds <= FOREVER):
-            raise UsageError(f"seconds is {given!r}: give a number of seconds, as in Budget(seconds=5), or None")
+            raise UsageError(f"seconds is {given!r}: pass a number of seconds, as in Budget(seconds=5), or None")
         object.__setattr__(self, "seconds", None if seconds is None else float(seconds))
         for name, example in (("configurations", "1_000_000"), ("bytes", "2 * 1024**3")):
             amount: Any = getattr(self, name)
             if amount is not None and (not _is_number(amount) or amount < 1 or amount != int(amount)):
-                raise UsageError(f"{name} is {amount!r}: give a whole number, as in Budget({name}={example}), or None")
+                raise UsageError(f"{name} is {amount!r}: pass an integer, as in Budget({name}={example}), or None")
             object.__setattr__(self, name, None if amount is None else int(amount))
 
     def cancel(self) -> None:

@@ -27,7 +27,7 @@ def checker_with(checker: Checker, history: History) -> Checker:
     if checker.name in (*EVERY, "stats", "availability"):
         return checker  # transactions are read with the first values of their history
     if checker.name not in (*_COLLECTIONS, *_COUNTERS):
-        raise UsageError(f"the checker {checker.name} takes no first values")
+        raise UsageError(f"the checker {checker.name} does not accept initial values")
     return _Filled(checker, tuple(_fillers(checker.name, history)))
 
 
@@ -36,7 +36,7 @@ def _fillers(name: str, history: History) -> Iterator[Operation]:
     for key in history.by_key():
         value = first_of(history.initial, key)
         if name in _COUNTERS and type(value) is not int and value is not None:
-            raise UsageError("the first value of a counter is an integer")
+            raise UsageError("the initial value of a counter must be an integer")
         for each in (value or 0,) if name in _COUNTERS else elements(name, value):
             f = _COLLECTIONS.get(name, "add")
             yield Operation(index=-1, process=-1, f=f, key=key, input=each, outcome="ok", call=-2, return_=-1)

@@ -41,7 +41,7 @@ def gated(
     if not requested and (error := _first_misfit(checkers, declared, history, foreign)):
         raise error
     passed_over = "".join(
-        f"; no checker judges the operation {f} ({count:,} in the history)" for f, count in foreign.items()
+        f"; no checker covers the operation {f} ({count:,} in the history)" for f, count in foreign.items()
     )
     judge = _of_run if requested else stages
     return [
@@ -89,10 +89,10 @@ def _unknown(
     first = next(each for each in history if each.f in foreign and each.outcome != "fail")
     f, known = first.f, {f for signatures in declared for f in signatures or ()}
     what = f"operation {first.index} is {'an' if f.startswith(tuple('aeio')) else 'a'} {f}"
-    has = f"{' with '.join(map(_title, checkers))} has {', '.join(sorted(known))}"
-    advice = f"Choose another model or workload, or say which operation it is with --f {f}=NAME"
+    has = f"{' with '.join(map(_title, checkers))} supports {', '.join(sorted(known))}"
+    advice = f"Choose another model or workload, or map it to a supported operation with --f {f}=NAME"
     if any(name in known for name, _ in history.counts):
-        advice += f". Only if it changes and reads nothing, leave it out with --f {f}={LEFT_OUT}"
+        advice += f". If it neither reads nor changes state, ignore it with --f {f}={LEFT_OUT}"
     return OperationError(f"{what}: {has}. {advice}", first.index)
 
 
@@ -115,7 +115,7 @@ def _misfit(checker: Checker, signature: Signature, operation: Operation) -> Ope
         why = check(operation.input, operation.output) if check else ""
         return AnswerError(f"operation {operation.index}: {why}", operation.index) if why else None
     shown = text if len(text := show(value)) <= LONGEST else f"{text[:LONGEST]}…"
-    expected = f"for {_title(checker)}, the {part} of {operation.f} is {shape.words}"
+    expected = f"for {_title(checker)}, the {part} of {operation.f} must be {shape.words}"
     return kind(f"operation {operation.index}: {expected}, not {shown}", operation.index)
 
 
@@ -152,5 +152,5 @@ def _counted(
         elif judged:
             yield replace(verdict, judged=judged, reason=verdict.reason + passed_over)
         else:
-            reason = f"{verdict.checker} had no answer to judge{passed_over}"
+            reason = f"{verdict.checker} had no response to check{passed_over}"
             yield replace(verdict, judged=0, validity=Validity.UNKNOWN, reason=reason)

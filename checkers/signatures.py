@@ -31,8 +31,8 @@ class Shape:
 
 ANYTHING: Final = Shape("any value", Any)
 SOMETHING: Final = Shape("a value other than nil", bool, int, float, str, tuple)
-INTEGER: Final = Shape("a whole number", int)
-INTEGER_OR_NIL: Final = Shape("a whole number or nil", int, None)
+INTEGER: Final = Shape("an integer", int)
+INTEGER_OR_NIL: Final = Shape("an integer or nil", int, None)
 LIST_OR_NIL: Final = Shape("a list", tuple, None)
 
 

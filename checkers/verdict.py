@@ -161,7 +161,7 @@ class Verdict:
     def __post_init__(self) -> None:
         """Take the words "valid", "invalid" and "unknown" too. Raises UsageError for any other."""
         if self.validity not in tuple(Validity):
-            raise UsageError(f"a verdict is valid, invalid or unknown, not {self.validity!r}")
+            raise UsageError(f"a verdict must be valid, invalid or unknown, not {self.validity!r}")
         object.__setattr__(self, "validity", Validity(self.validity))
 
     @property
@@ -188,9 +188,9 @@ class Verdict:
         """
         known = self._history if history is None else history
         if known is None:
-            raise UsageError("explain() needs the history that was judged: verdict.explain(history)")
+            raise UsageError("explain() needs the history that was checked: verdict.explain(history)")
         if not isinstance(known, History):
-            raise mistaken("explain() takes the history that was judged", known, as_history(known))
+            raise mistaken("explain() takes the history that was checked", known, as_history(known))
         if rows := resolve("splitbrain.reports.explain:named_rows")(self, known):  # it has no evidence
             return "\n".join((self.reason, *rows))
         return "\n".join(resolve("splitbrain.reports.explain:explain")(self, known))

@@ -24,15 +24,15 @@ def kind(given: object) -> str:
 def as_history(given: object) -> str:
     """How to turn this argument into a history, in words; "" if there is no known way."""
     if isinstance(given, str | bytes | os.PathLike):
-        return "splitbrain.load(path) reads the history in a file"
+        return "use splitbrain.load(path) to read a history file"
     if isinstance(given, Operation):
         return "put operations in a list, as in History([operation])"
     if hasattr(given, "itertuples"):
-        return "History.from_pandas(frame) makes a history of a data frame"
+        return "use History.from_pandas(frame) to convert a data frame"
     if hasattr(given, "history"):
-        return "result.history is that of a run"
+        return "use result.history for the history of a run"
     if isinstance(given, list | tuple) and given and isinstance(given[0], Mapping):
-        return "History.from_records(records) makes a history of dictionaries"
+        return "use History.from_records(records) to convert dictionaries"
     if isinstance(given, list | tuple):
-        return "History(operations) makes a history of operations"
+        return "use History(operations) to build a history"
     return ""

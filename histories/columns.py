@@ -55,7 +55,7 @@ class Columns(Struct, frozen=True, dict=True):
         try:
             return cls._of(operations)
         except OverflowError:
-            raise HistoryError("a process or a time is a number of more than 64 bits") from None
+            raise HistoryError("a process number or timestamp does not fit in 64 bits") from None
 
     @classmethod
     def _of(cls, operations: Sequence[Operation]) -> "Columns":

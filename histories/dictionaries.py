@@ -48,7 +48,7 @@ def _fields(record: Any) -> Mapping[Any, Any] | None:
 def _as_dictionary(record: object) -> Mapping[Any, Any]:
     found = _fields(record)
     if found is None:
-        raise HistoryError(f"{record!r} is no record: write a dictionary for each operation, with names for its fields")
+        raise HistoryError(f"{record!r} is not a record: pass one dictionary of named fields per operation")
     return found
 
 

@@ -47,6 +47,6 @@ def with_watches(reading: Reading, files: Sequence[str], options: Options) -> Re
     if passed_over.keys() <= options.keys():
         return reading
     more = f" and {len(files) - 1} more" * (len(files) > 1)
-    doubt = Doubt("counted", "watches cannot be judged here: validate them with etcd's own tests", only_adds=True)
-    question = Question(f"whether `{files[0]}`{more} should count", {"passed over": passed_over}, doubt)
+    doubt = Doubt("counted", "watches cannot be checked here: validate them with etcd's own tests", only_adds=True)
+    question = Question(f"whether `{files[0]}`{more} should count", {"ignored": passed_over}, doubt)
     return replace(reading, questions=(*reading.questions, question))

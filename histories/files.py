@@ -48,13 +48,13 @@ def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
     except FileNotFoundError:
         raise HistoryError("no such file", str(path)) from None
     except IsADirectoryError:
-        why = HistoryError("a directory, not a file: name the file in it", str(path))
+        why = HistoryError("a directory, not a file: specify a file inside it", str(path))
         return _joined(etcd_report.in_folder(os.fspath(path)), size, why)
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise HistoryError(f"cannot be read: {reason or error}", str(path)) from None
     except MemoryError:
-        raise HistoryError("larger than the memory that there is", str(path)) from None
+        raise HistoryError("too large to fit in memory", str(path)) from None
 
 
 def _member(file: IO[bytes], path: str, size: int) -> bytes:
@@ -108,7 +108,7 @@ def _unpacked(file: IO[bytes], size: int, archive: int | None = None) -> bytes:
     except (HistoryError, MemoryError):
         raise
     except EOFError:
-        raise HistoryError("the compressed file has no end: copy it again") from None
+        raise HistoryError("the compressed file is truncated: copy it again") from None
     except Exception as error:  # each module has its own
         raise HistoryError(f"the compressed file is damaged: {error}") from None
 
@@ -141,7 +141,9 @@ def _unpacker(modules: Sequence[str]) -> Callable[[Any], IO[bytes]]:
             return found
     from splitbrain.support.installation import install_command  # A small check does without it.
 
-    raise HistoryError(f"compressed with zstd, which Python reads from 3.14 on: {install_command('backports.zstd')}")
+    raise HistoryError(
+        f"compressed with zstd, which needs Python 3.14 or a backport: {install_command('backports.zstd')}"
+    )
 
 
 _PACKED: Final = {

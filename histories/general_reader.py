@@ -25,7 +25,7 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
             if format != "splitbrain":
                 return _with_or_without_calls(name, data, format, options)
             if any(flag not in ("f", "model") for flag, _ in options):
-                raise UsageError("--fields and --answers are for files of other recorders: leave them out for a run")
+                raise UsageError("--fields and --answers apply only to third-party history files: omit them for a run")
             from .formats import jsonl
 
             return jsonl.read(name, data)

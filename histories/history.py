@@ -69,9 +69,9 @@ class History:
         from .validation import built  # a loaded history does without it
 
         operations, coarse = built(_items("operations", self.operations))
-        nemesis = tuple(_items("what the nemesis did in a list", self.nemesis))
+        nemesis = tuple(_items("a list of nemesis events", self.nemesis))
         if not all(isinstance(event, NemesisEvent) for event in nemesis):
-            raise HistoryError("what the nemesis did is a list of splitbrain.NemesisEvent")
+            raise HistoryError("nemesis must be a list of splitbrain.NemesisEvent")
         warnings = (self.warnings,) if isinstance(self.warnings, str) else tuple(self.warnings)
         _set(self, operations=operations, nemesis=nemesis, warnings=warnings, coarse=self.coarse or coarse)
 
@@ -379,16 +379,16 @@ def _count(number: int, what: str) -> str:
 def _wanted(name: str, value: object) -> Set[Value]:
     """The values that an operation may have in that field."""
     if name not in Operation.__struct_fields__:
-        raise UsageError(f"operations have no {name!r}: they have {', '.join(Operation.__struct_fields__)}")
+        raise UsageError(f"operations have no field {name!r}: the fields are {', '.join(Operation.__struct_fields__)}")
     try:
         values = frozenset(map(to_value, value)) if isinstance(value, Set) else frozenset((to_value(value),))
     except HistoryError:
-        raise mistaken(f"{name} is compared with a value, or a set of values", value) from None
+        raise mistaken(f"{name} must be a value or a set of values", value) from None
     several = next((each for each in values if isinstance(each, tuple)), ())
     if several and name not in ("key", "input", "output"):
-        raise UsageError(f"{name} is one value: for any of several give a set, as in {name}={set(several)!r}")
+        raise UsageError(f"{name} takes one value: to match several, pass a set, as in {name}={set(several)!r}")
     if name == "outcome" and not values <= {*OUTCOMES}:
-        raise UsageError(f"outcome is ok, fail or info, not {value!r}")
+        raise UsageError(f"outcome must be ok, fail or info, not {value!r}")
     return values
 
 

@@ -21,7 +21,7 @@ def parse(text: str) -> Value:
         return to_value(found)
     except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
         examples = """0, '"none"', [1,2] or '{"x": 5, "y": 6}'"""
-        raise UsageError(f"--initial {text}: give a value in JSON, or one for each key, as in {examples}") from None
+        raise UsageError(f"--initial {text}: expected a JSON value, or one per key, as in {examples}") from None
 
 
 def as_json(initial: Value) -> str:
@@ -48,6 +48,6 @@ def with_initial(history: History, initial: Value) -> History:
     """
     if history.null_stands_for is not None:
         if initial not in (None, history.null_stands_for):
-            raise UsageError(f"in this format every key holds {history.null_stands_for} at first: leave out --initial")
+            raise UsageError(f"in this format every key starts as {history.null_stands_for}: omit --initial")
         return history
     return history.with_initial(initial)

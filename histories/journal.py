@@ -56,7 +56,7 @@ class FileJournal:
         try:
             self._file = os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_APPEND | BINARY, 0o666)
         except FileExistsError:
-            raise RunDirectoryError(f"{path}: a journal exists already: remove it or choose another place") from None
+            raise RunDirectoryError(f"{path}: a journal already exists: remove it or choose another path") from None
         except (OSError, ValueError) as error:
             raise RunDirectoryError(f"{path}: cannot create the journal: {_why(error)}") from None
         self._append(to_header())

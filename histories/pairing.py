@@ -58,7 +58,7 @@ class _Pairing:
                 self.nemesis.append(event)
                 continue
             else:
-                raise HistoryError(f"{kind.__name__} is not an event of a history")
+                raise HistoryError(f"{kind.__name__} is not a history event")
             rank += 1
         pairs = zip(self.invocations, self.completions, strict=True)
         operations = tuple([_operation(index, *pair) for index, pair in enumerate(pairs)])
@@ -110,7 +110,7 @@ class _Pairing:
         state = f"after its operation {last} ended info" if ended else f"while its operation {last} is open"
         return (
             f"process {event.process} invokes operation {event.operation} {state}: "
-            "its thread must go on under a fresh process number"
+            "the client must continue with a new process number"
         )
 
 

@@ -32,17 +32,17 @@ Words: TypeAlias = Mapping[str, Mapping[str, str]]
 """For each recorded name of an operation, the meaning of each word."""
 
 MEANINGS: Final = {
-    "ok": "done",
-    "fail": "certainly not done",
+    "ok": "succeeded",
+    "fail": "definitely failed",
     "info": "outcome unknown",
     "null": "nothing",
     "absent": "not found",
     "unchanged": "not modified",
     "value": "a value",
     "invoke": "an invocation",
-    "previous": "the text before the append",
+    "previous": "the string before the append",
     "count": "a count of elements",
-    "decoded": "written values in another spelling",
+    "decoded": "written values in a different encoding",
 }
 """The meanings that a word can have. An answer may also stand for a value in JSON, such as `false` or `0`."""
 
@@ -152,9 +152,9 @@ class Reading(Struct, frozen=True):
 def require_effect(unused: Iterable[tuple[str, str]], options: Options) -> None:
     """Raises `UsageError` if there are options that changed nothing."""
     for flag, name in unused:
-        what = "no operation has this name" if flag == "f" else "no outcome or answer is this word"
+        what = "no operation has this name" if flag == "f" else "no outcome or response has this value"
         option = command_line({(flag, name): options[flag, name]})
-        raise UsageError(f"{option} changes nothing, because {what}: correct the option, or leave it out")
+        raise UsageError(f"{option} has no effect, because {what}: correct or remove the option")
 
 
 def field_option(meaning: str, *names: str, unit: str = "") -> Options:
@@ -198,13 +198,15 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
         meaning = name if name in (*RANKS, *_OTHERS) else next((each for each in RANKS if name in RANKS[each]), None)
         if not equals or meaning is None:
             known = ", ".join((*RANKS, *_OTHERS))
-            raise UsageError(f"{entry!r} does not say what a field means: write MEANING=NAME, of {known}")
+            raise UsageError(f"invalid field mapping {entry!r}: use MEANING=NAME, where MEANING is one of {known}")
         found |= field_option(meaning, *names.split("+"))
     for entry in _entries(answers):
         name, equals, meaning = map(str.strip, entry.rpartition("="))
         meaning = "info" if meaning == "unknown" else meaning
         if not equals or not (meaning in MEANINGS or re.fullmatch(_LITERAL, meaning)):
-            raise UsageError(f"{entry!r} does not say what a word means: write WORD=MEANING, of {', '.join(MEANINGS)}")
+            raise UsageError(
+                f"invalid response mapping {entry!r}: use WORD=MEANING, where MEANING is one of {', '.join(MEANINGS)}"
+            )
         found["answers", name or '""'] = meaning
     return found
 

@@ -58,7 +58,7 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     path = _file_of(path)
     data = files.read(path)
     if not data or data.isspace():
-        raise HistoryError("the file is empty: there is no history in it", str(path))
+        raise HistoryError("the file is empty", str(path))
     name = os.fsdecode(path)
     if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):  # no excerpt begins like that
         return load_bytes(name, data, format, options)
@@ -84,7 +84,7 @@ def load_bytes(name: str, data: bytes, format: str | None, options: Options) -> 
 def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
     """The file that is meant. Of a run directory, or of what Jepsen leaves of a test, that is the one history in it."""
     if not isinstance(path, str | bytes | os.PathLike):
-        given = "history is one already" if isinstance(path, History) else as_history(path)
+        given = "this history is already loaded" if isinstance(path, History) else as_history(path)
         raise mistaken("load() takes the path of a file", path, given)
     inside = (os.path.join(os.fsdecode(path), name) for name in (RECORDED, *HISTORIES))
     return next(filter(os.path.isfile, inside), path) if os.path.isdir(path) else path
@@ -108,7 +108,7 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     pack = _PACKERS.get(target.suffix.lower())
     format = format or _format_of(target.with_suffix("") if pack else target)
     if format not in WRITERS:
-        raise UsageError(f"cannot write format {format!r}: those that can be written are {', '.join(WRITERS)}")
+        raise UsageError(f"cannot write format {format!r}: the writable formats are {', '.join(WRITERS)}")
     content = resolve(WRITERS[format], __package__)(history)
     try:
         output_file.write(path, [_packed(content, *pack) if pack else content])
@@ -124,7 +124,7 @@ def _packed(content: bytes, module: str, options: Mapping[str, int]) -> bytes:
 def _format_of(path: "Path") -> str:
     """The format that a file is written in which has that name. Raises UsageError if it promises another one."""
     if path.suffix.lower() in _TABLES:
-        others = "history.to_pandas() gives a data frame, which writes others"
+        others = "for other formats, export the data frame from history.to_pandas()"
         raise UsageError(f"{path}: save() writes JSON Lines, and EDN for Jepsen: {others}")
     return "jepsen" if path.suffix.lower() == ".edn" else "splitbrain"
 

@@ -81,8 +81,8 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled
     if not fields and not (data.strip() and has_operations("", data)):
         those = ", ".join(map(str, frame.columns))
         raise HistoryError(
-            f"the data frame is no history: no column says what was done or when: there are {those or 'none'}; "
-            "say it, as in History.from_pandas(frame, 'f=COLUMN,type=COLUMN')"
+            f"cannot find the operation or time columns of the data frame (columns: {those or 'none'}); "
+            "specify them, as in History.from_pandas(frame, 'f=COLUMN,type=COLUMN')"
         )
     history = read("the data frame", data, None, parse(fields, answers))
     for meaning in ("key", "value", "input", "output"):
@@ -98,8 +98,8 @@ def _require_digits(frame: "pd.DataFrame", name: str) -> None:
             largest = frame.iloc[:, place].abs().max()
             if EXACT < largest < inf:
                 raise HistoryError(
-                    f"the data frame: the column {name} has lost digits of integers as large as {largest:.0f}, since "
-                    "pandas makes floats of them where some are missing: read it with dtype 'Int64' or 'string'"
+                    f"the data frame column {name} has lost precision in integers as large as {largest:.0f}, because "
+                    "pandas converts columns with missing values to floats: read it with dtype 'Int64' or 'string'"
                 )
 
 

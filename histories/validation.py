@@ -69,7 +69,7 @@ def _checked(operation: object) -> Operation:
         raise HistoryError(_why_none(operation))
     operation = _plain(operation)
     if operation.return_ is None and operation.outcome == "ok":
-        raise HistoryError(f"{_name(operation)} was ok, but has no return_: say when, or call it info")
+        raise HistoryError(f"{_name(operation)} is ok but has no return_: set it, or use the outcome info")
     if operation.return_ is not None and operation.outcome == "info":  # it may have taken effect later
         return replace(operation, return_=None)
     return operation
@@ -79,11 +79,11 @@ def _why_none(given: object) -> str:
     """Why this is no operation, and what to do."""
     kind = type(given).__name__
     if isinstance(given, Invocation | Completion | NemesisEvent):
-        return f"{kind} is an event, not an operation: History.from_events(events) makes a history of events"
+        return f"{kind} is an event, not an operation: use History.from_events(events)"
     if kind == "Operation":
         kind = f"{type(given).__module__}.{kind}"
     if isinstance(given, Mapping):
-        return f"{kind} is not an operation: History.from_records(records) makes a history of such records"
+        return f"{kind} is not an operation: use History.from_records(records)"
     return f"{kind} is not an operation: a history is made of splitbrain.Operation objects"
 
 
@@ -107,7 +107,7 @@ _KINDS: Final[Mapping[str, type]] = {
     **dict.fromkeys(("f", "node", "error"), str),
 }
 _OPTIONAL: Final = frozenset(("return_", "completed", "node", "error"))
-_WORDS: Final = {int: "a whole number", str: "a string"}
+_WORDS: Final = {int: "an integer", str: "a string"}
 
 
 def _name(operation: Operation) -> str:
@@ -143,7 +143,7 @@ def _with_positions(operations: Sequence[Operation]) -> tuple[tuple[Operation, .
     if coarse and any((each.call, each.return_) != (each.invoked, each.completed) for each in operations):
         raise HistoryError(
             "several processes return and call again at one position: give each event a position of its own, "
-            "or `call` and `return_` the times of `invoked` and `completed`"
+            "or set `call` and `return_` to the times in `invoked` and `completed`"
         )
     placed = [replace(operations[place], call=call, return_=returns.get(place)) for place, call in calls.items()]
     return tuple(placed), coarse

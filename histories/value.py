@@ -45,7 +45,7 @@ def require_key(key: Value) -> None:
         for item in key:
             require_key(item)
     elif isinstance(key, (bool, float)):
-        raise HistoryError(f"{key!r} is a key: use null, integers, strings or lists of those")
+        raise HistoryError(f"{key!r} is not a valid key: use null, integers, strings or lists of those")
 
 
 def to_json(value: Value) -> Json:
@@ -62,7 +62,7 @@ def _to_value(raw: object, depth: int) -> Value:
         return _to_value(raw.value, depth)
     if isinstance(raw, float):
         if not math.isfinite(raw):
-            raise HistoryError(f"{raw} is not a value: use null, or a string")
+            raise HistoryError(f"{raw} is not a valid value: use null, or a string")
         return float(raw)
     if isinstance(raw, list | tuple):
         if depth == 0:

@@ -13,64 +13,62 @@ MEANINGS: Final[Mapping[str, str]] = {
         "build on the value before it."
     ),
     "stale read or lost write": (
-        "A read misses an acknowledged change. The run was stopped before later reads could show whether it is gone."
+        "A read missed an acknowledged write. The run stopped before later reads could show whether it was lost."
     ),
-    "value nobody wrote": "A value was found that no operation of the history writes.",
+    "value nobody wrote": "An operation returned a value that was never written.",
     "value of another key": (
-        "A value was found that no operation writes to this key, but that had been written to one other key."
+        "An operation returned a value that was never written to this key, but was written to one other key."
     ),
-    "read before its write": "A value was found before the only operation that writes it was called.",
+    "read before its write": "A value was read before its only write was invoked.",
     "refused, yet visible": (
-        "The system said that an operation had not taken effect, but its effect was found, or explains a wrong answer."
+        "The system reported that an operation failed, but its effect was observed or would explain a violation."
     ),
     "two successful compare-and-sets of one value": (
         "Two clients both replaced the same value, which was written once."
     ),
     "two puts replaced one version": "Two clients both replaced the same version.",
     "two writes on one condition": (
-        "Two conditional writes both succeeded, although they required the same tag, or both a missing object."
+        "Two conditional writes succeeded, although both required the same tag or both required an absent object."
     ),
-    "refused without cause": (
-        "A write was refused because of its condition, but the condition held during the whole request."
-    ),
-    "one tag for two contents": "An object had the same tag with two contents, so a condition cannot tell them apart.",
-    "version nobody wrote": "A value was found with a version that no put gave it.",
-    "duplicate append": "A string contains a text more often than that text was appended.",
-    "appends in two orders": "Two answers hold the same texts in different orders.",
+    "refused without cause": ("A conditional write was rejected, although its condition held for the whole request."),
+    "one tag for two contents": "Two different contents of an object had the same tag, so conditions miss the change.",
+    "version nobody wrote": "A read returned a combination of value and version that no put created.",
+    "duplicate append": "A value appears in a string more often than it was appended.",
+    "appends in two orders": "Two responses contain the same appended values in different orders.",
     "appends out of order": (
-        "Two texts are in the wrong order: the later one in the string was acknowledged before the other was sent."
+        "An appended value appears after another one, although it was acknowledged before the other was sent."
     ),
-    "append that answers another string": "An append answered a string that does not end with its text.",
-    "put that replaced nothing": "The value from before a put is still there after it.",
-    "lost update": "Two increments answered the same count: one of them is lost.",
-    "lost increment": "A counter's value misses an acknowledged change.",
+    "append that answers another string": "An append returned a string that does not end with the appended value.",
+    "put that replaced nothing": "The previous value is still present after a put.",
+    "lost update": "Two increments returned the same count, so one of them was lost.",
+    "lost increment": "A counter's value does not include an acknowledged update.",
     "value out of bounds": "A counter's value is higher or lower than any sum of the changes so far.",
     "went back": "A counter that is only incremented went down, or one that is only decremented went up.",
     "not a number": "A counter's value is not an integer.",
     "money appeared": "The balances add up to more than the bank's total.",
     "money vanished": "The balances add up to less than the bank's total.",
-    "two owners": "A lock was given to one client while another held it.",
-    "acquired while it was held": "A lock was given out although it was held, or all of its permits were.",
-    "token not greater than before": "A fencing token is no greater than one that was given out earlier.",
-    "acquired twice": "A client was given a lock that it held already.",
-    "released without being held": "A client released a lock that it did not hold, and was told that this was done.",
-    "lost element": "An element that had been added is missing, and nobody finds it afterwards.",
-    "element nobody added": "An element was found that no client added.",
-    "element nobody enqueued": "An element was dequeued that no client enqueued.",
-    "element there twice": "A set holds an element twice.",
-    "not a set": "The answer of a read is not a list of elements.",
-    "reads disagree": "Two reads of a set each found an element that the other did not find.",
-    "read before its add": "An element was found before its add was called.",
-    "dequeued twice": "Two clients got an element that was put in once.",
-    "found empty, yet was not": "A queue or a stack was found empty although there was an element in it all the time.",
-    "dequeued before it was enqueued": "An element was taken out before it was put in.",
+    "two owners": "A lock was granted to one client while another held it.",
+    "acquired while it was held": "A lock was granted while it was held, or a semaphore had no free permit.",
+    "token not greater than before": "A fencing token is not greater than one that was issued earlier.",
+    "acquired twice": "A client acquired a lock that it already held.",
+    "released without being held": "A client successfully released a lock that it did not hold.",
+    "lost element": "An added element is missing, and no later operation observes it.",
+    "element nobody added": "A read returned an element that was never added.",
+    "element nobody enqueued": "A dequeue returned an element that was never enqueued.",
+    "element there twice": "A set contains an element twice.",
+    "not a set": "A read returned something other than a list of elements.",
+    "reads disagree": "Two reads of a set each returned an element that the other missed.",
+    "read before its add": "An element was read before its add was invoked.",
+    "dequeued twice": "Two dequeues returned an element that was enqueued once.",
+    "found empty, yet was not": "A queue or stack was reported empty, but was non-empty for the whole operation.",
+    "dequeued before it was enqueued": "An element was dequeued before its enqueue was invoked.",
     "element nobody pushed": "A pop or a peek returned an element that no client pushed.",
     "seen before it was pushed": "A pop or a peek returned an element before its push was invoked.",
     "popped twice": "Two pops returned an element that was pushed once.",
     "stale peek": "A peek returned an element that had already been removed.",
-    "out of order": "An element was returned while another one had to leave first.",
+    "out of order": "An element was returned ahead of one that should have been removed first.",
     "not linearizable": (
-        "No order of the operations shown explains all their answers, and the pattern has no name of its own."
+        "The operations shown have no valid linearization, and the violation matches none of the named anomalies."
     ),
 }
 """The meaning of each name."""
@@ -89,17 +87,17 @@ OF_TRANSACTIONS: Final[Mapping[str, str]] = {
     "G2-item": (
         "In a cycle of dependencies, two transactions in a row missed a write of the next one, as in write skew."
     ),
-    "G2": "As G2-item, but a scan missed a row that the next transaction inserted, or changed so that it matches.",
-    "PMP": "A scan did not return a row that its transaction found at another time: predicate-many-preceders.",
-    "OTV": "A transaction saw a write of another one, and then missed one: the observed transaction vanishes.",
+    "G2": "Like G2-item, but a scan missed a row that the next transaction inserted, or changed so that it matches.",
+    "PMP": "Predicate-many-preceders: a scan missed a row that the same transaction observed at another time.",
+    "OTV": "Observed transaction vanishes: a transaction saw one write of another transaction, then missed one.",
     "internal": "A read contradicts an earlier write or read of its own transaction.",
     "row nobody wrote": "An update or a delete found a row that no write explains.",
     "malformed scan": "A scan returned a row twice, or a row that its predicate excludes.",
-    "future read": "A transaction read a value before it wrote it itself.",
+    "future read": "A transaction read a value that it only wrote later.",
     "incompatible order": "Two reads of a list disagree on its order: neither result is a prefix of the other.",
-    "duplicate elements": "A list holds an element twice that was appended once.",
-    "cyclic versions": "The writes of a register would have to come before each other in a cycle.",
-    "no order": "A few transactions on registers contradict each other, whatever the order of their writes.",
+    "duplicate elements": "An element that was appended once appears twice in a list.",
+    "cyclic versions": "The inferred version order of a register contains a cycle.",
+    "no order": "No version order is consistent with the reads of these register transactions.",
 }
 """The same for those of transactions, of which docs/reference/models.md has a table."""
 

@@ -32,7 +32,7 @@ def _never_written(case: Case) -> Iterator[str]:
         appends = any(operation.f == "append" for operation in case.scope)
         if isinstance(value, str) and appends:
             if not can_be_composed(value, case.scope):
-                yield f"{_did(case, reader)}, which no sequence of the puts and appends{_of_key(case, ' on ')} spells"
+                yield f"{_did(case, reader)}, which no sequence of puts and appends{_of_key(case, ' on ')} produces"
         elif not attempts and value is not None:
             written = (left.value for each in case.scope if (left := given(each)) is not None)
             alike = next(
@@ -41,7 +41,7 @@ def _never_written(case: Case) -> Iterator[str]:
             yield f"{_did(case, reader)}, but " + (
                 f"no operation writes {show(value, 40)}{_of_key(case, ' to ')}"
                 if alike is None
-                else f"{show(alike, 40)} was written: {show(value, 40)} is a value of another type"
+                else f"{show(alike, 40)} was written: {show(value, 40)} has a different type"
             )
 
 
@@ -51,7 +51,7 @@ def _another_type(case: Case) -> Iterator[str]:
         written = [left.value for each in case.try_to_install(value) if (left := given(each)) is not None]
         if written and not any(same(each, value) for each in written):
             other = show(written[0], 40)
-            yield f"{_did(case, reader)}, but {other} was written: {show(value, 40)} is a value of another type"
+            yield f"{_did(case, reader)}, but {other} was written: {show(value, 40)} has a different type"
 
 
 def _refused_yet_visible(case: Case) -> Iterator[str]:
@@ -64,15 +64,15 @@ def _refused_yet_visible(case: Case) -> Iterator[str]:
                     f"{_refusal(only)}{_at(case, only)}"
                 )
             else:
-                yield f"{found}, although every operation that {verb} was refused"
+                yield f"{found}, although every operation that {verb} failed"
 
 
 def _explained_by_refusal(case: Case) -> Iterator[str]:
     if case.culprit is not None and len(case.refusals) == 1:
         (write,) = case.refusals
         yield (
-            f"{_did(case, case.culprit)}, which fits if {_whose(write, case.culprit)} took effect, "
-            f"although it was refused{_at(case, write)}"
+            f"{_did(case, case.culprit)}, which is possible if {_whose(write, case.culprit)} took effect, "
+            f"although it was reported as failed{_at(case, write)}"
         )
 
 
@@ -93,7 +93,7 @@ def _read_before_write(case: Case) -> Iterator[str]:
         if all(reader.precedes(attempt) for attempt in attempts):
             first = min(attempts, key=lambda attempt: attempt.call)
             which = "the only operation" if len(attempts) == 1 else "the first operation"
-            others = ", apart from refused ones," * (len(attempts) < len(tried))
+            others = ", excluding failed ones," * (len(attempts) < len(tried))
             yield f"{found}, but {which} that {verb}{others} was not invoked until {case.clock.at(first.invoked)}"
 
 
@@ -122,14 +122,14 @@ def _seen_replaced(case: Case) -> Iterator[str]:
                 continue
             if all(writer.precedes(other) or reader.precedes(writer) for writer in writers):
                 yield (
-                    f"{_did(case, reader)}, although {_did(case, other)}, before that, "
-                    f"and {_nothing_wrote(case, value, other, reader)}"
+                    f"{_did(case, reader)} after {_did(case, other)}, "
+                    f"although {_nothing_wrote(case, value, other, reader)}"
                 )
             for older, before in _observations(case):
                 if before == value and older.precedes(other) and len(writers) == 1:
                     yield (
                         f"{_did(case, reader)}, although {_did(case, older)} and then {_did(case, other)}: "
-                        f"{show(value, 40)} had been replaced, and {_only_one_writes(case, value)}"
+                        f"{show(value, 40)} had been overwritten, and {_only_one_writes(case, value)}"
                     )
 
 
@@ -144,7 +144,7 @@ def _lost_append(case: Case) -> Iterator[str]:
             if append.precedes(reader) and all(put.precedes(append) for put in puts):
                 yield (
                     f"{_did(case, reader)}, although {_whose(append, reader)} had been acknowledged"
-                    f"{_at(case, append)} and nothing was put after it"
+                    f"{_at(case, append)} and no put followed it"
                 )
 
 
@@ -158,7 +158,7 @@ def _swapped_twice(case: Case) -> Iterator[str]:
             writers = case.may_install(old.value)
             if len(writers) > 1 or (writers and old.value is None):
                 continue
-            why = _only_one_writes(case, old.value) if writers else "nothing wrote it"
+            why = _only_one_writes(case, old.value) if writers else "it was never written"
             yield (
                 f"process {first.process} and process {second.process} both succeeded in replacing"
                 f"{_of_key(case, ' ', ' =')} {show(old.value, 40)} ({request(first, 40)}{_at(case, first)}, "
@@ -171,9 +171,10 @@ def _of_conditions(case: Case) -> Iterator[str]:
     culprit, on = case.culprit, _of_key(case, " on ")
     if culprit is None or culprit.f == "get" or case.constraints == 1:
         return
-    did = f"process {culprit.process} {'was refused' if culprit.output is False else 'succeeded with'}"
-    order = f"no order of these {case.constraints} operations that respects real time allows it"
-    yield f"{did} `{request(culprit, 40)}`{on}{_at(case, culprit)}, and {order}"
+    operation = f"process {culprit.process}'s `{request(culprit, 40)}`{on}"
+    outcome = "was rejected" if culprit.output is False else "succeeded"
+    why = f"no linearization of these {case.constraints} operations allows"
+    yield f"{operation} {outcome}{_at(case, culprit)}, which {why}"
 
 
 def _appended_twice(case: Case) -> Iterator[str]:
@@ -187,7 +188,7 @@ def _appended_twice(case: Case) -> Iterator[str]:
             twice = value.count(piece) > 1 and len(sources) == 1
             if twice and not can_be_composed(value, case.scope, piece):
                 yield (
-                    f"{_did(case, reader)}, which holds {show(piece, 40)} more than once, "
+                    f"{_did(case, reader)}, which contains {show(piece, 40)} more than once, "
                     "although only one operation appends it"
                 )
 
@@ -217,12 +218,12 @@ def _total(operation: Operation) -> int | None:
 def _generic(case: Case) -> str:
     many = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
     if case.culprit is not None and case.answers:
-        return f"{_did(case, case.culprit)}; given the other answers, it had to be {either(case.answers)}"
+        return f"{_did(case, case.culprit)}; expected {either(case.answers)}"
     if case.culprit is not None and case.constraints == 1:
-        return f"{_did(case, case.culprit)}, which no order of the operations allows"
+        return f"{_did(case, case.culprit)}, which no linearization allows"
     if case.culprit is not None and (shown(case.culprit) or case.culprit.f not in WRITERS):
-        return f"{_did(case, case.culprit)}, and no order of {many} that respects real time allows it"
-    return f"no order of {many}{_of_key(case, ' on ')} that respects real time explains what they returned"
+        return f"{_did(case, case.culprit)}, which no linearization of {many} allows"
+    return f"there is no linearization of {many}{_of_key(case, ' on ')}"
 
 
 Finder = Callable[[Case], Iterator[str]]
@@ -278,7 +279,7 @@ def _finds(case: Case) -> Iterator[tuple[Operation, str, str, list[Operation]]]:
             if isinstance(piece, str) and piece and isinstance(value, str) and piece in value:
                 attempts = [o for o in case.scope if o.f not in ("get", "read") and _mentions(o, piece)]
                 if all(attempt.f == "append" for attempt in attempts):
-                    yield reader, f"{seen}, which holds {show(piece, 40)}", f"appends {show(piece, 40)}", attempts
+                    yield reader, f"{seen}, which contains {show(piece, 40)}", f"appends {show(piece, 40)}", attempts
 
 
 def _latest_first(operations: Sequence[Operation]) -> list[Operation]:
@@ -297,9 +298,9 @@ def _did(case: Case, operation: Operation) -> str:
     if seen is None:
         asked = f"{request(operation, 40)}{_of_key(case, ' on ')}"
         got = show(operation.output) if isinstance(operation.output, bool) else answer(operation, 60)
-        return f"process {operation.process} was answered {got} to {asked}{_at(case, operation)}"
+        return f"process {operation.process}'s {asked} returned {got}{_at(case, operation)}"
     what = f"{_of_key(case, ' ', ' =')} {show(seen.value, 40)}"
-    verb = {"read": "read", "get": "got"}.get(operation.f, "found")
+    verb = "read" if operation.f in ("read", "get") else "observed"
     replaced = left(operation) if operation.f == "cas" else None
     if replaced is not None:
         verb, what = "replaced", f"{what} with {show(replaced.value, 40)}"
@@ -309,22 +310,22 @@ def _did(case: Case, operation: Operation) -> str:
 
 
 def _refusal(operation: Operation) -> str:
-    return "was refused" if operation.outcome == "fail" else "reported another value instead"
+    return "failed" if operation.outcome == "fail" else "reported a mismatch"
 
 
 def _nothing_wrote(case: Case, value: Value, after: Operation, until: Operation) -> str:
     """To be said where what may have written the value precedes `after`, or is preceded by `until`."""
     attempts = case.try_to_install(value)
     if not attempts:
-        return "nothing emptied the key" if value is None else f"nothing ever wrote {show(value, 40)}"
-    when = "between the two" if any(until.precedes(attempt) for attempt in attempts) else "after it"
+        return "the key was never cleared" if value is None else f"{show(value, 40)} was never written"
+    when = "in between" if any(until.precedes(attempt) for attempt in attempts) else "after it"
     if any(not attempt.precedes(after) and not until.precedes(attempt) for attempt in attempts):
-        return f"nothing wrote {show(value, 40)} {when}, except operations that were refused"
+        return f"nothing wrote {show(value, 40)} {when}, except failed operations"
     return f"nothing wrote {show(value, 40)} {when}"
 
 
 def _only_one_writes(case: Case, value: Value) -> str:
-    return "only one operation writes it" + (" without being refused" if len(case.try_to_install(value)) > 1 else "")
+    return "only one operation writes it" + (" without failing" if len(case.try_to_install(value)) > 1 else "")
 
 
 def _whose(operation: Operation, reader: Operation) -> str:

@@ -41,7 +41,7 @@ SMALL: Final = 2_000
 FEW: Final = 2
 """Up to how many faults of one family are named one by one."""
 
-ALLOWED: Final = "its value would have been a right answer"
+ALLOWED: Final = "its value is also allowed"
 """The remark on a write that is shown only for this reason."""
 
 _NUMBERED: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\boperations? ([0-9]{1,18}(?:, [0-9]{1,18})*)')
@@ -108,7 +108,7 @@ class Explanation:
         counts = {"earlier": self.omitted, "later": self.later}
         some = " and ".join(f"{count:,} {word}" for word, count in counts.items() if count)
         is_one = self.omitted + self.later == 1
-        return f"{some} {'operation of the evidence is' if is_one else 'operations of the evidence are'} not shown."
+        return f"{some} {'operation is' if is_one else 'operations are'} not shown."
 
 
 def explain(verdict: Verdict, history: History, origin: int | None = None) -> tuple[str, ...]:
@@ -199,7 +199,7 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) 
 
     def row(number: int, operation: Operation) -> OperationRow:
         found = _row(parts.get(operation.index, operation), replace(evidence, relaxed=()), fine, WIDE)
-        remarks = (found.remark, "steps on other keys are left out" if operation.index in parts else "")
+        remarks = (found.remark, "steps on other keys omitted" if operation.index in parts else "")
         time = "" if times == {clock.origin} else found.time  # the operations were built without times
         return replace(found, name=f"T{number}", time=time, remark="; ".join(filter(None, remarks)))
 
@@ -233,7 +233,7 @@ def _explanation(
     refusals = _refusals(evidence, operations)
     remarks = dict.fromkeys(_allowed_writes(evidence, scope), ALLOWED)
     remarks |= {elsewhere: f"to another key, {name(elsewhere.key)}"} if elsewhere else {}
-    remarks |= dict.fromkeys(refusals, "would explain the answer if it took effect")
+    remarks |= dict.fromkeys(refusals, "would explain the result if it took effect")
     listed = sorted({each.index: each for each in (*operations[shown], *remarks)}.values(), key=lambda o: o.call)
     # A sentence names completions only; the rows show invocations too, which may need more digits to tell apart.
     answered = {operation.completed for operation in operations if operation.completed is not None}
@@ -294,9 +294,9 @@ def _row(
     elif operation.index in evidence.context:
         remarks.append("shown as context")
     elif operation.outcome == "info":
-        remarks.append("may have happened at any later time, or never")
+        remarks.append("may take effect at any later time, or never")
     elif operation.index in evidence.optional:
-        remarks.append("its answer is not needed")
+        remarks.append("its result does not matter")
     elif operation.index in {each.index for each in evidence.relaxed}:
         only = ", ".join(show(element, 20) for element in evidence.elements or ())
         remarks.append(f"only {only} matters here" if only else "only the state after it matters here")
@@ -326,4 +326,4 @@ def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | N
     told = [in_words(fault, clock) for fault in during if families[fault.family] <= FEW]
     many = ([each for each in during if each.family == family] for family, times in families.items() if times > FEW)
     told += [series_in_words(series, clock) for series in many]
-    return f"Active meanwhile: {'; '.join(told)}."
+    return f"Active faults: {'; '.join(told)}."

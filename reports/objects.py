@@ -17,7 +17,7 @@ def element_missing(case: Case) -> Iterator[str]:
             if found is not None and _key(add.input) not in found and add.precedes(reader):
                 yield (
                     f"process {reader.process} read{_of(case)} without {show(add.input, 40)}{_at(case, reader)}, "
-                    f"although its add by process {add.process} had been acknowledged{_at(case, add)}"
+                    f"although process {add.process} had successfully added it{_at(case, add)}"
                 )
 
 
@@ -31,7 +31,7 @@ def element_from_nowhere(case: Case) -> Iterator[str]:
         if strange is not None and (by == "enqueues" or isinstance(reader.output, tuple)):
             verb = "dequeued" if reader.f == "dequeue" else "found"
             where = f"{_of(case, ' from ' if reader.f == 'dequeue' else ' in ')}{_at(case, reader)}"
-            yield f"process {reader.process} {verb} {show(strange, 40)}{where}, which no operation of this history {by}"
+            yield f"process {reader.process} {verb} {show(strange, 40)}{where}, which no operation in this history {by}"
 
 
 def taken_twice(case: Case) -> Iterator[str]:
@@ -72,7 +72,7 @@ def overtaken(case: Case) -> Iterator[str]:
                 if unsure or not all(taker.precedes(each) for each in takers):
                     continue
                 again = sum(each.f == "enqueue" and _key(each.input) == _key(second.input) for each in case.scope)
-                later = "was dequeued only after that" if takers else "was never dequeued"
+                later = "was dequeued only later" if takers else "was never dequeued"
                 if again == 1:
                     yield (
                         f"process {taker.process} dequeued {show(second.input, 40)}{_of(case, ' from ')}"
@@ -91,7 +91,7 @@ def went_back(case: Case) -> Iterator[str]:
             if earlier.precedes(later) and _number(later) < _number(earlier):
                 yield (
                     f"process {later.process} read{_of(case, ' ', ' =')} {later.output}{_at(case, later)}, although "
-                    f"process {earlier.process} read {earlier.output}{_at(case, earlier)}, before that, "
+                    f"process {earlier.process} had already read {earlier.output}{_at(case, earlier)} "
                     "and nothing decreased it"
                 )
 
@@ -107,7 +107,7 @@ def held_by_two(case: Case) -> Iterator[str]:
             if not any(first.call < each.call < (second.return_ or 0) for each in own):
                 yield (
                     f"process {second.process} acquired the lock{_at(case, second)}, although process {first.process} "
-                    f"had acquired it{_at(case, first)} and did not begin to release it until then"
+                    f"had acquired it{_at(case, first)} and had not started to release it"
                 )
 
 

@@ -18,7 +18,7 @@ def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when
     output = elided(value_text(wrong.output))
     result = f"process {wrong.process}'s {keyed_request(wrong, WIDTH)} returned {output}{when}"
     if evidence.answers:
-        return f"{result}; it had to be {either([*map(elided, evidence.answers)])}"
+        return f"{result}; expected {either([*map(elided, evidence.answers)])}"
     examples = [*dict.fromkeys(elided(each.expected) for each in stuck.states if each.expected)]
     if examples:
         return f"{result}; expected a result such as {either(examples[:2])}"

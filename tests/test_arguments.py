@@ -70,11 +70,11 @@ def test_histories_of_several_files_are_one_by_their_times() -> None:
     [
         ([done(0, 0, "write", 1, 0, 1, completed=None)] * 2, "the same index and the same call: number the operations"),
         ([done(0, 0, "write", 1, 5, 1)], "operation 0 returns at 1, before its call at 5"),
-        ([done(0, 0, "write", 1, 0, None)], "operation 0 was ok, but has no return_: say when, or call it info"),
-        ([done(0, 0, "write", 1, 0.5, 1)], "operation 0: call is 0.5: use a whole number"),
+        ([done(0, 0, "write", 1, 0, None)], "operation 0 is ok but has no return_: set it, or use the outcome info"),
+        ([done(0, 0, "write", 1, 0.5, 1)], "operation 0: call is 0.5: use an integer"),
         ([done(0, 0, "write", 1, 0, 1, outcome="OK")], "operation 0: outcome is 'OK': use ok, fail or info"),
-        ([{"f": "read"}], r"dict is not an operation: History.from_records\(records\)"),
-        ([*STALE.events()], r"Invocation is an event, not an operation: History.from_events\(events\)"),
+        ([{"f": "read"}], r"dict is not an operation: use History.from_records\(records\)"),
+        ([*STALE.events()], r"Invocation is an event, not an operation: use History.from_events\(events\)"),
     ],
 )
 def test_what_cannot_have_happened_is_refused(wrong: list[Operation], message: str) -> None:
@@ -86,22 +86,25 @@ def _register(state: object, operation: Operation) -> tuple[tuple[object, object
     return ((None, operation.input),) if operation.f == "write" else ((state, state),)
 
 
-PATH, FRAME = r"splitbrain.load\(path\) reads the history in a file", r"from_pandas\(frame\) makes a history of"
+PATH, FRAME = r"splitbrain.load\(path\) to read a history file", r"from_pandas\(frame\) to convert a data frame"
 WRONG: dict[str, tuple[Callable[[], object], str]] = {
     "a path as operations": (lambda: sb.History("h.jsonl"), PATH),
     "one operation": (lambda: sb.History(ONE), r"put operations in a list, as in History\(\[operation\]\)"),
     "a frame as operations": (lambda: sb.History(STALE.to_pandas()), FRAME),
     "a number of operations": (lambda: sb.History(3), r"History\(\) takes operations, not an int"),
     "text as a budget": (lambda: sb.Budget("five"), "the budget is 'five': expected a duration with a unit"),
-    "nanoseconds as a budget": (lambda: sb.Budget(5 * 10**9), "seconds is 5000000000: give a number of seconds"),
-    "less than no time": (lambda: sb.check(STALE, budget=-1), "seconds is -1: give a number of seconds"),
+    "nanoseconds as a budget": (lambda: sb.Budget(5 * 10**9), "seconds is 5000000000: pass a number of seconds"),
+    "less than no time": (lambda: sb.check(STALE, budget=-1), "seconds is -1: pass a number of seconds"),
     "a size as a budget": (lambda: sb.Budget(bytes="2G"), r"Budget\(bytes=2 \* 1024\*\*3\)"),
-    "no name of a model": (lambda: sb.Model({"read"}, "tally", 0, _register), "a model has a name and a set of names"),
+    "no name of a model": (
+        lambda: sb.Model({"read"}, "tally", 0, _register),
+        "a model needs a name and a set of operation names",
+    ),
     "no step": (lambda: sb.Model("tally", {"read"}, 0, None), "a function of a state and an operation, not None"),
     "a state that changes": (lambda: sb.Model("tally", {"read"}, {}, _register), "not a dict: use a tuple"),
     "a model to be called": (lambda: sb.linearizable(sb.register), r"not a function: call it, as in register\(\)"),
     "no path": (lambda: sb.load(None), r"load\(\) takes the path of a file, not None"),
-    "what is loaded": (lambda: sb.load(STALE), "not a History: history is one already"),
+    "what is loaded": (lambda: sb.load(STALE), "not a History: this history is already loaded"),
     "a path before a history": (
         lambda: sb.save("h.jsonl", STALE),
         r"save\(history, 'history.jsonl'\), not a str",
@@ -112,8 +115,8 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
     "a journal without a path": (lambda: sb.FileJournal(3), r"takes the path of a new file, not an int"),
     "nobody to tell": (lambda: sb.run(sb.Test(system="raft", seed=1), tell=3), "takes a RunResult, not an int"),
     "a key alone": (lambda: sb.History().filter("x"), r"or fields, as in filter\(key='x'\), not a str"),
-    "several values in a list": (lambda: STALE.filter(f=["read"]), r"give a set, as in f=\{'read'\}"),
-    "no outcome": (lambda: STALE.filter(outcome="OK"), "outcome is ok, fail or info, not 'OK'"),
+    "several values in a list": (lambda: STALE.filter(f=["read"]), r", pass a set, as in f=\{'read'\}"),
+    "no outcome": (lambda: STALE.filter(outcome="OK"), "outcome must be ok, fail or info, not 'OK'"),
 }
 
 
@@ -128,10 +131,13 @@ def test_a_wrong_argument_is_told_what_to_write(call: str) -> None:
 @pytest.mark.parametrize(
     ("step", "message"),
     [
-        (lambda state, operation: (None, state), r"gave \(None, None\) for write\(1\): give a tuple of pairs"),
+        (lambda state, operation: (None, state), r"returned \(None, None\) for write\(1\): return a tuple of .* pairs"),
         (lambda state, operation: None, "gave None for"),
         (lambda state, operation: ((None, [1]),), "states must be hashable"),
-        (lambda state, given, output: (True, state), r"takes \(state, given, output\): it is given a state and an op"),
+        (
+            lambda state, given, output: (True, state),
+            r"takes \(state, given, output\): it must accept a state and an op",
+        ),
     ],
 )
 def test_a_model_that_breaks_its_contract_is_told_how(step: Callable[..., Any], message: str) -> None:

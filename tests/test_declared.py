@@ -102,7 +102,7 @@ def test_a_workload_that_is_none_is_told_why(own: Workload, message: str) -> Non
 def test_a_name_is_no_checker() -> None:
     with pytest.raises(UsageError, match=r"not a str: for example, use splitbrain.linearizable\('register'\)"):
         workload(checkers=["register"])
-    with pytest.raises(UsageError, match="a verdict is valid, invalid or unknown, not True"):
+    with pytest.raises(UsageError, match="a verdict must be valid, invalid or unknown, not True"):
         Verdict("own", True, "")  # type: ignore[arg-type]
 
 

@@ -88,7 +88,7 @@ def test_records_that_a_test_collects(monkeypatch: pytest.MonkeyPatch) -> None:
     calls[-1].result = 4
     assert not splitbrain.check(calls)
     assert splitbrain.check([]).validity == "unknown"
-    with pytest.raises(HistoryError, match="write a dictionary for each operation"):
+    with pytest.raises(HistoryError, match="pass one dictionary of named fields per operation"):
         History.from_records([(0, "write", 1)])
 
 
@@ -122,7 +122,7 @@ def test_operations_can_be_chosen() -> None:
     assert [operation.index for operation in INVALID.filter(f="write")] == [0, 1]
     assert [operation.index for operation in INVALID.filter(lambda each: each.invoked > 15, key="x")] == [2]
     assert splitbrain.check(INVALID.filter(key="x")).validity is Validity.INVALID
-    with pytest.raises(UsageError, match="operations have no 'client': they have index, process"):
+    with pytest.raises(UsageError, match="operations have no field 'client': the fields are index, process"):
         INVALID.filter(client=3)
 
 
@@ -248,7 +248,7 @@ def test_histories_come_from_data_frames() -> None:
         assert found == [("write", 3, None), ("read", None, 3)]
     keyed = frame.assign(key=["x", "y"])
     assert History.from_pandas(keyed.set_index(["key", "client"])) == History.from_pandas(keyed)
-    with pytest.raises(HistoryError, match="no column says what was done or when: there are a"):
+    with pytest.raises(HistoryError, match=r"cannot find the operation or time columns .*\(columns: a"):
         History.from_pandas(pd.DataFrame({"a": [1]}))
     with pytest.raises(UsageError, match="takes a data frame, not a list"):
         History.from_pandas([1])  # type: ignore[arg-type]
@@ -258,7 +258,7 @@ def test_integers_that_pandas_has_rounded_are_refused() -> None:
     """Else a large number that is read back would be one that nobody wrote."""
     written, read = [2**53 + 1, 2**53 + 3, None], [None, None, 2**53 + 3]
     frame = pd.DataFrame({"op": ["write", "write", "read"], "start": [0, 2, 4], "end": [1, 3, 5]})
-    with pytest.raises(HistoryError, match=r"the column result has lost digits .* read it with dtype 'Int64' or 'str"):
+    with pytest.raises(HistoryError, match=r"column result has lost precision .* read it with dtype 'Int64' or 'str"):
         History.from_pandas(frame.assign(value=pd.array(written, dtype="Int64"), result=pd.Series(read)))
     exact = frame.assign(value=pd.array(written, dtype="Int64"), result=pd.array(read, dtype="Int64"))
     assert splitbrain.check(History.from_pandas(exact)).validity is Validity.VALID

@@ -62,9 +62,9 @@ def timeouts_that_failed(columns: Columns) -> Iterator[str]:
     ]
     if found:
         yield (
-            f"{_counted(len(found), 'operation')} failed with an error that leaves the outcome open (first: operation "
+            f"{_counted(len(found), 'operation')} failed with an indeterminate error (first: operation "
             f"{found[0]}, {show(columns.values[columns.error[found[0]]])}); record such operations as info, unless "
-            "the system says that nothing happened"
+            "the system guarantees that they had no effect"
         )
 
 
@@ -97,7 +97,7 @@ def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
 
     if longest and longest >= LONG * median(took[OK] or [0]):
         yield (
-            f"{at_the_end} operations failed after {longest / 1000000000.0:.3g} s, like at a deadline; operations "
+            f"{at_the_end} operations failed after {longest / 1000000000.0:.3g} s, probably by timeout; operations "
             "that time out may have taken effect, so record them as info"
         )
 
@@ -127,9 +127,9 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
     visible = [row for place, row in refused.items() if place in found and place not in written]
     if visible:
         yield (
-            f"{_counted(len(visible), 'operation')} failed, yet what {'they' if len(visible) > 1 else 'it'} would "
-            f"have written was found (first: operation {min(visible)}): either the system applies operations that it "
-            "refuses, or an unknown outcome was recorded as fail; check how the client records errors"
+            f"{_counted(len(visible), 'operation')} failed, but {'their' if len(visible) > 1 else 'its'} effect was "
+            f"observed (first: operation {min(visible)}): either the system applies operations that it "
+            "rejects, or an unknown outcome was recorded as fail; check how the client records errors"
         )
 
 
@@ -145,8 +145,8 @@ def nothing_acknowledged(columns: Columns) -> Iterator[str]:
     if len(columns) and OK not in columns.outcomes:
         errors = (columns.values[number] for number in reversed(columns.error))
         last_error = next(filter(None, errors), None)
-        hint = f"the last error was {show(last_error)}" if last_error else "look at the errors of the clients"
-        yield f"no operation was ok, so there is nothing to check; {hint}"
+        hint = f"the last error was {show(last_error)}" if last_error else "check the client errors"
+        yield f"no operation succeeded, so there is nothing to check; {hint}"
 
 
 def values_reused(columns: Columns) -> Iterator[str]:
@@ -165,8 +165,8 @@ def values_reused(columns: Columns) -> Iterator[str]:
     total, again = len(rows), len(rows) - len(kinds(picked(columns.key, rows), given)[1])
     if again > REUSED * total:
         yield (
-            f"{again} of {total} writes write a value that was written before; with unique values checks are "
-            "faster and find more"
+            f"{again} of {total} writes repeat an earlier value; unique values make checks "
+            "faster and more likely to find violations"
         )
 
 
@@ -191,7 +191,7 @@ def overlapping_processes(columns: Columns) -> Iterator[str]:
     why = "is unknown" if columns.return_[last] == NEVER else "came later"
     yield (
         f"process {process} invoked operation {row} although the outcome of its operation {last} {why}; a process "
-        "does one operation at a time, and none after one of unknown outcome, so give this one a new process number"
+        "runs one operation at a time and stops after an unknown outcome, so use a new process number"
     )
 
 
@@ -206,8 +206,8 @@ def clock_backwards(columns: Columns) -> Iterator[str]:
     ranks = sorted({rank for each in both for rank in each} - {NEVER})
     row = next(row for row, (call, end) in enumerate(both) if ranks[place] in (call, end))
     yield (
-        f"the clock went back by {(times[place - 1] - times[place]) / 1e6:.3g} ms at operation {row}; the order of "
-        "events counts, not their times, so make sure that the events are in their real order"
+        f"the clock went back by {(times[place - 1] - times[place]) / 1e6:.3g} ms at operation {row}; the checker "
+        "uses event order, not timestamps, so make sure that events are listed in the order they happened"
     )
 
 

@@ -43,11 +43,11 @@ class _Causal:
             operations = relevant(part)
             wrong += from_nowhere(operations) or overwritten(operations)
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
-        unknown = "" if reads else "no read was ok, so nothing is known"
+        unknown = "" if reads else "no read succeeded, so there is nothing to check"
         twice = repeated(history.operations)
         if twice is not None:
-            wrong, unknown = [], f"{show(twice.input)} was written twice: no read tells which write it found"
-        where = "on all keys together" if self.together else "on each key by itself"
+            wrong, unknown = [], f"{show(twice.input)} was written twice, so reads cannot be matched to writes"
+        where = "across all keys" if self.together else "(checked per key)"
         return verdict(self.name, wrong, f"{reads} reads {where} are causally consistent", unknown=unknown)
 
 

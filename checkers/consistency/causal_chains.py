@@ -47,9 +47,9 @@ class CausalChains:
             if wanted in (0, ALL, chain.guarantees):
                 return Finding(Validity.INVALID, evidence=chain.evidence)
             if wanted in chain.guarantees:
-                doubt = f"it does not hold together with the other guarantee of writes: {chain.evidence.sentences[0]}"
+                doubt = f"it cannot hold together with the other write guarantee: {chain.evidence.sentences[0]}"
             elif self._past.unordered and self._is_relied_on(wanted):
-                doubt = f"nothing is known beyond a cycle in the causal order: {chain.evidence.sentences[0]}"
+                doubt = f"the check stopped at a cycle in the causal order: {chain.evidence.sentences[0]}"
         return Finding(Validity.UNKNOWN if doubt else Validity.VALID, doubt)
 
     def _is_relied_on(self, wanted: Guarantee) -> bool:
@@ -68,12 +68,12 @@ class CausalChains:
         if past.unordered:
             cycles = components(sorted(past.unordered), past.following.__getitem__)
             start = next(each for each in cycles if len(each) > 1)[0]
-            yield self._chain("cycle in the causal order", self._path(start, start), "comes causally before itself")
+            yield self._chain("cycle in the causal order", self._path(start, start), "causally precedes itself")
             return
         for newer, read in past.missed():
             source = past.source(read)
             path = [*([] if source is None else self._path(source, newer)[:-1]), *self._path(newer, read)]
-            what = f"comes causally after {named(self._model, self._of(newer))}, which replaced the value that it found"
+            what = f"causally follows {named(self._model, self._of(newer))}, which overwrote the value that it read"
             yield self._chain("causally stale read", path, what)
 
     def _of(self, place: int) -> Operation:
@@ -100,7 +100,7 @@ class CausalChains:
             if is_in_session and other.f == "write":
                 guarantees |= Guarantee.MONOTONIC_WRITES if one.f == "write" else Guarantee.WRITES_FOLLOW_READS
             if one.index != other.index:
-                why = "in the order of their process" if is_in_session else "which found its value"
+                why = "in process order" if is_in_session else "which read its value"
                 links.append(f"{names[one.index]} comes before {names[other.index]}, {why}.")
         last = self._of(path[-1])
         headline = f"{named(self._model, last)} {what}"

@@ -48,7 +48,7 @@ _TITLES: Final = {
 def consistency(model: Model, level: str) -> Checker:
     """The checker of a level of levels.py. Raises UsageError if the model does not allow it."""
     if model.access is None and level != "sequential":
-        why = "is judged for registers with one first value"
+        why = "can only be checked for registers with a single initial value"
         raise UsageError(f"the level {level} {why}, not for the model {model.name}: try --level sequential")
     return _Consistency(model, level)
 
@@ -72,7 +72,7 @@ class _Consistency(Struct, frozen=True):
     def _doubt_about_clients(self, history: History, budget: Budget) -> str:
         """Why the processes of the history may not be the sessions of its clients, if that can change the verdict."""
         if count := history.labels.anonymous:
-            return f"{count:,} operations have no client, so their sessions are not known: say --fields client=NAME"
+            return f"{count:,} operations have no client, so their sessions are unknown: pass --fields client=NAME"
         joined = rejoined(history)
         if joined is None or self._finding(joined, budget).validity is Validity.VALID:
             return ""
@@ -108,7 +108,7 @@ class _Consistency(Struct, frozen=True):
         is_late = any(_concerns(each, wanted) for each in broken)
         return Finding(
             Validity.VALID,
-            "but not if versions are in the order of real time" if is_late else "",
+            "but not if versions are in real-time order" if is_late else "",
             lacks_premise=any(each.guarantees in _premises(wanted) for each in in_any_order),
         )
 

@@ -95,7 +95,7 @@ def _graded(history: History, model: Model, budget: Budget, suspects: Collection
             broken += find_broken(register, graph, [(each.guarantees, each.order) for each in broken])
     found = _sequential(model, history, registers, deadline)
     if found.validity is Validity.VALID and history.labels.anonymous:  # Such operations fit almost any order.
-        found = Sequential(Validity.UNKNOWN, "there are operations without a client")
+        found = Sequential(Validity.UNKNOWN, "some operations have no client")
     alone = found.validity is not Validity.VALID and found.scope == "all keys" and not left_out
     alone = alone and not history.labels.anonymous
     return Graded(
@@ -179,8 +179,8 @@ def lines(graded: Graded) -> tuple[str, ...]:
     shown = [sentence(graded.model, each) for each in graded.broken]
     told += [each for each in shown if each != found.reason][:SHOWN]
     if graded.left_out and graded.keys:  # else nothing was looked at, which the headline says
-        keys = "key in doubt was" if graded.left_out == 1 else "keys in doubt were"
-        told.append(f"{graded.left_out} more {keys} not looked at: together they have too many operations")
+        keys = "suspect key was" if graded.left_out == 1 else "suspect keys were"
+        told.append(f"{graded.left_out} more {keys} not checked: too many operations")
     return tuple(told)
 
 
@@ -193,37 +193,41 @@ def headline(graded: Graded) -> str:
     elif found.validity is Validity.INVALID:
         text = f"neither linearizable nor sequentially consistent{each}"
     else:
-        text = f"not linearizable; not known whether it is sequentially consistent ({found.reason}){each}"
+        text = f"not linearizable; unknown whether sequentially consistent ({found.reason}){each}"
     if not graded.staleness:
         return text
     if any(each.least or each.unexplained for each in graded.staleness) or not graded.untraced + graded.repeated:
         return f"{text}; {how_stale(graded.staleness)}"
-    return f"{text}; the age of reads is not known, because values were written more than once"
+    return f"{text}; staleness is unknown because values were written more than once"
 
 
 def _in_words(graded: Graded) -> str:
     is_held = set(graded.guarantees.values()) == {"held"}
     if is_held and not graded.traced:
-        return "not known, because no read found a value whose writer is certain"
-    words = {"held": "kept", "broken": "broken", "broken-in-real-time": "broken if versions are in real-time order"}
+        return "unknown, because no read can be matched to a single write"
+    words = {
+        "held": "holds",
+        "broken": "violated",
+        "broken-in-real-time": "violated if versions are in real-time order",
+    }
     told = [f"{title} {words.get(state) or _excluded(state)}" for title, state in graded.guarantees.items()]
     limits = {
-        f"only {graded.traced} of {graded.traced + graded.untraced} reads have a certain writer": graded.untraced,
+        f"only {graded.traced} of {graded.traced + graded.untraced} reads match a single write": graded.untraced,
         "some values were written more than once": graded.repeated,
-        "some keys were not looked at": graded.left_out,
-        "a client begins a new session after an unknown outcome, or while it waits for an answer": graded.split,
+        "some keys were not checked": graded.left_out,
+        "a client begins a new session after an unknown outcome, or while it waits for a response": graded.split,
         "operations without a client belong to no session": graded.anonymous,
     }
     but = ", and ".join(limit for limit, applies in limits.items() if applies)
     if not but:
-        return "all kept" if is_held else ", ".join(told)
+        return "all hold" if is_held else ", ".join(told)
     broken = [text for text, state in zip(told, graded.guarantees.values(), strict=True) if state != "held"]
-    others = "no other" if broken else "none"
-    return ", ".join((*broken, *[f"{others} found broken, but {but}"] * (len(broken) < len(told))))
+    others = "no other" if broken else "no"
+    return ", ".join((*broken, *[f"{others} violation found, but {but}"] * (len(broken) < len(told))))
 
 
 def _excluded(state: str) -> str:
-    return state.replace("not-with:", "not together with ").replace(",", " and ")
+    return state.replace("not-with:", "conflicts with ").replace(",", " and ")
 
 
 def as_data(graded: Graded) -> dict[str, object]:

@@ -6,14 +6,14 @@ LINEARIZABLE: Final = "linearizable"
 SESSIONS: Final = "session-guarantees"
 
 MEANINGS: Final = {
-    "read-your-writes": "a process never reads an older value of a key than it wrote",
-    "monotonic-reads": "a process never reads an older value of a key than it has read",
-    "monotonic-writes": "others see the writes of a process in their order",
-    "writes-follow-reads": "who sees a write also sees what its process had read before",
+    "read-your-writes": "a process never reads a value older than its own last write to the key",
+    "monotonic-reads": "a process never reads a value older than one it has already read from the key",
+    "monotonic-writes": "the writes of a process become visible in the order it issued them",
+    "writes-follow-reads": "a process that sees a write also sees everything the writer had read",
     SESSIONS: "all four guarantees together",
-    "causal": "no read misses a write that comes causally before it",
-    "sequential": "all operations fit one order that keeps the order of each process",
-    LINEARIZABLE: "sequential, in the order of real time",
+    "causal": "no read misses a write that causally precedes it",
+    "sequential": "all operations fit one total order that respects each process's order",
+    LINEARIZABLE: "sequential, and the order respects real time",
 }
 """The promise of each level, in a line."""
 

@@ -101,7 +101,7 @@ def ruled_out(model: Model, register: Versions, graph: VersionGraph) -> Sequenti
     """What rules out any order of the operations on this key alone, in near linear time; None if nothing was found."""
     key = on_key(register.key)
     for read in register.unwritten:
-        what = f"{model.describe(read)} by process {read.process}{key} found a value that nobody can have written"
+        what = f"{model.describe(read)} by process {read.process}{key} observed a value with no possible writer"
         return Sequential(Validity.INVALID, what, operations=(read.index,), scope="one key")
     for one, two in _swapped_twice(register):
         both = " and ".join(f"{model.describe(each)} by process {each.process}" for each in (one, two))
@@ -149,19 +149,19 @@ def _cyclic(model: Model, saturated: Saturation) -> Sequential:
     told = "; ".join(_told(model, link) for link in saturated.cycle)
     scope: Scope = "one key" if len(keys) == 1 else "all keys"
     return Sequential(
-        Validity.INVALID, f"each is before the next: {told}", operations=_indexes(saturated.involved), scope=scope
+        Validity.INVALID, f"dependency cycle: {told}", operations=_indexes(saturated.involved), scope=scope
     )
 
 
 def _told(model: Model, link: Link) -> str:
     before, after = (_named(model, each) for each in (link.before, link.after))
     if link.because == "process":
-        return f"{before}, then in its process {after}"
+        return f"{before}, then in the same process {after}"
     if link.because == "read":
-        return f"{before}, which was found by {after}"
+        return f"{before}, which was observed by {after}"
     if link.because == "found-later":
-        return f"{before}, then {after}, because {_named(model, link.via)} is after the former and found the latter"
-    return f"{before}, then {after}, which replaced the value that the former found"
+        return f"{before}, then {after}, because {_named(model, link.via)} follows the former and read the latter"
+    return f"{before}, then {after}, which overwrote the value that the former read"
 
 
 def _named(model: Model, operation: Operation | None) -> str:
@@ -183,7 +183,7 @@ def _searched(
     for key, own in objects.items() if len(objects) > 1 else ():
         found = interleave(model, own, links, deadline, configurations // len(objects))
         if found.order is None and not found.reason:
-            what = f"the operations{on_key(key)} have no order, even by themselves"
+            what = f"the operations{on_key(key)} alone have no sequential order"
             return Sequential(Validity.INVALID, what, operations=_indexes(own), scope="one key")
     found = interleave(model, operations, links, deadline, configurations)
     if found.order is None:
@@ -192,7 +192,7 @@ def _searched(
         scope: Scope = "one key" if len(objects) == 1 else "all keys"
         return Sequential(Validity.INVALID, "all orders were tried", operations=_indexes(operations), scope=scope)
     if not is_sequential(model, operations, found.order):
-        return Sequential(Validity.UNKNOWN, "the search gave a wrong order, which is a defect of the checker")
+        return Sequential(Validity.UNKNOWN, "the search returned an invalid order, which is a bug in the checker")
     return _found(operations, found.order)
 
 

@@ -238,10 +238,8 @@ class _Sessions(Struct, frozen=True):
             reason = rest.why if rest.evidence is None else rest.evidence.sentences[0]
             return Verdict(self.name, rest.validity, reason, tuple(filter(None, [rest.evidence])), details)
         if not traced:
-            return Verdict(
-                self.name, Validity.UNKNOWN, "no read found a value whose writer is certain", details=details
-            )
-        reason = f"nothing that {traced} reads found contradicts a session guarantee"
+            return Verdict(self.name, Validity.UNKNOWN, "no read can be matched to a single write", details=details)
+        reason = f"{traced} reads satisfy the session guarantees"
         return Verdict(self.name, Validity.VALID, reason, details=details)
 
     def _finding(self, registers: Sequence[Versions]) -> Finding:

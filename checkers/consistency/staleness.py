@@ -182,7 +182,7 @@ class _Staleness(Struct, frozen=True):
         judged = [each for each, register in both if each.ages or each.unexplained or register.ambiguous]
         details = {"scope": "per key", "allowed": self.allowed} | as_data(measured)
         if not any(each.ages or each.unexplained for each in judged):
-            return Verdict(self.name, Validity.UNKNOWN, "no read found a value whose write is certain", details=details)
+            return Verdict(self.name, Validity.UNKNOWN, "no read can be matched to a single write", details=details)
         return Verdict(self.name, self._validity(judged), sentence(judged), details=details)
 
     def _validity(self, judged: Sequence[Staleness]) -> Validity:
@@ -222,7 +222,7 @@ def sentence(measured: Sequence[Staleness]) -> str:
     """How stale the stalest read of all keys was, for people."""
     unexplained = sum(each.unexplained for each in measured)
     reads = "1 read" if unexplained == 1 else f"{unexplained} reads"
-    also = f"; {reads} found a value that nobody had written by then" if unexplained else ""
+    also = f"; {reads} returned a value that had not been written yet" if unexplained else ""
     return _how_stale(_worst(measured), _most(measured)) + also
 
 

@@ -65,7 +65,7 @@ def decide(
             if not (found := search.run(unclear)).lacks_premise:
                 return found
     return Finding(
-        Validity.UNKNOWN, f"{len(unclear):,} answers do not tell which write they found: write each value only once"
+        Validity.UNKNOWN, f"{len(unclear):,} responses cannot be matched to a single write: write each value only once"
     )
 
 
@@ -98,7 +98,7 @@ class _Search:
         registers, unclear = self._maps.applied(chosen)
         for read in unclear:
             if not any(True for _ in self._maps.sources(read)):
-                what = f"{named(self._model, read)} found a value that nobody can have written"
+                what = f"{named(self._model, read)} observed a value with no possible writer"
                 return violation("value nobody wrote", [what], [read]), []
         return self._judge(registers), unclear
 
@@ -141,10 +141,10 @@ class _Search:
     def _in_each_case(
         self, read: Operation, sources: int, cases: Sequence[tuple[Operation | None, Evidence]]
     ) -> Finding:
-        sentences = [f"{named(self._model, read)} can have found any of {sources} versions, and none of them fits"]
+        sentences = [f"{named(self._model, read)} matches {sources} versions, and each one leads to a violation"]
         operations = [read]
         for source, evidence in cases:
             version = "the initial value" if source is None else f"the value of {named(self._model, source)}"
-            sentences.append(f"If it found {version}: {evidence.sentences[0]}.")
+            sentences.append(f"If it observed {version}: {evidence.sentences[0]}.")
             operations += [*evidence.operations, *filter(None, [source])]
         return violation(cases[0][1].anomaly, sentences, operations)

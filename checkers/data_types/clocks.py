@@ -20,8 +20,8 @@ ACCURACY = 1_000_000_000
 DRIFT = 0.01
 """How much faster or slower than time clocks may run."""
 
-TIME_IN_ROUND = Shape("[time, error, round] in numbers", tuple[float, float, float])
-TIME = Shape("[time, error] in numbers", tuple[float, float], tuple[float, float, float])
+TIME_IN_ROUND = Shape("[time, error, round] as numbers", tuple[float, float, float])
+TIME = Shape("[time, error] as numbers", tuple[float, float], tuple[float, float, float])
 
 
 class _Bounds:
@@ -38,7 +38,7 @@ class _Bounds:
             for operation, (shown, error, *_) in read
             if _beyond(operation, shown, error)
         ]
-        return verdict(self.name, wrong, f"{len(read)} times within their bounds{_median(read)}")
+        return verdict(self.name, wrong, f"{len(read)} clock readings are within their bounds{_median(read)}")
 
 
 class _Together:
@@ -65,7 +65,9 @@ class _Together:
                 if _apart(one, other)
             ]
         return verdict(
-            self.name, wrong, f"{len(read)} times of {len(rounds)} rounds within their bounds{_median(read)}"
+            self.name,
+            wrong,
+            f"{len(read)} clock readings in {len(rounds)} rounds are within their bounds{_median(read)}",
         )
 
 
@@ -95,7 +97,7 @@ def _apart(one: tuple[Operation, tuple[int, ...]], other: tuple[Operation, tuple
 
 def _median(read: list[tuple[Operation, tuple[int, ...]]]) -> str:
     errors = sorted(answer[1] for _, answer in read)
-    return f", half of which are below {errors[len(errors) // 2] / 1e6:.1f} ms" if errors else ""
+    return f" (median bound: {errors[len(errors) // 2] / 1e6:.1f} ms)" if errors else ""
 
 
 clock_bounds: Checker = _Bounds()

@@ -34,10 +34,10 @@ class _Converged:
                 last[operation.input, operation.key] = operation
         unanswered = sorted({show(server) for (server, _), read in last.items() if read.outcome != "ok"})
         finals = [read for read in last.values() if read.outcome == "ok"]
-        unknown = "" if finals and not unanswered else "no server was asked at the end"
+        unknown = "" if finals and not unanswered else "the history has no final reads"
         if unanswered:
-            unknown = f"{', '.join(unanswered)} did not answer the last read"
-        good = "the last read has all" if len(finals) == 1 else f"all {len(finals)} last reads agree"
+            unknown = f"{', '.join(unanswered)} did not respond to the final read"
+        good = "the final read includes every update" if len(finals) == 1 else f"all {len(finals)} final reads agree"
         return verdict(self.name, self.wrong(history.operations, finals), good, unknown=unknown)
 
 

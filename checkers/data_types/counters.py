@@ -45,7 +45,7 @@ class _Counter(Struct, frozen=True):
                 by_key.setdefault(operation.key, []).append(operation)
         wrong = [finding for operations in by_key.values() for finding in out_of_bounds(operations)]
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
-        unknown = "" if reads else "no read was ok, so nothing is known of the counter"
+        unknown = "" if reads else "no read succeeded, so the counter was not checked"
         return verdict(self.name, wrong, f"all {reads} reads are within their bounds", unknown=unknown)
 
 

@@ -50,8 +50,8 @@ class _Lock:
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = "" if acquired else "the lock was never acquired"
         if acquired and self.leases and not any(token(each) is not None for each in history):
-            unknown = "no acquire answered a fencing token, and with leases nothing else can be judged"
-        how = "with tokens that grow" if self.leases else "by one process at a time"
+            unknown = "no acquire returned a fencing token, and leases cannot be checked without one"
+        how = "with increasing tokens" if self.leases else "by one process at a time"
         return verdict(self.name, wrong, f"the lock was acquired {acquired} times, {how}", unknown=unknown)
 
 

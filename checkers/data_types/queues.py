@@ -44,13 +44,13 @@ class _TotalQueue:
             wrong += self._wrong(operations, counts)
             undrained += not drained(operations)
         wrong = no_lists(history.operations, "drain") or wrong
-        fine = f"{counts['dequeued']} of {counts['acknowledged']} acknowledged elements came out"
+        fine = f"{counts['dequeued']} of {counts['acknowledged']} acknowledged elements were dequeued"
         if counts["duplicated"]:
-            fine += f", {counts['duplicated']} more often than they went in"
+            fine += f", {counts['duplicated']} more often than they were enqueued"
         if undrained:
-            fine += f"; {undrained} of {len(by_key)} queues were not emptied at the end, so nothing is known to be lost"
+            fine += f"; {undrained} of {len(by_key)} queues were not drained, so lost elements cannot be detected"
         elif counts["dequeued"] < counts["acknowledged"]:
-            fine += "; the others may have gone to clients that got no answer"
+            fine += "; the others may have gone to clients that got no response"
         unknown = "" if counts["dequeued"] or counts["recovered"] else "no element was dequeued"
         return verdict(self.name, wrong, fine, unknown=unknown, details=dict(counts))
 

@@ -84,9 +84,9 @@ class _SetFull:
             **counts,
             "stable_latencies_ns": {str(share): _quantile(latencies, share) for share in QUANTILES if latencies},
         }
-        unknown = "" if counts["stable"] else "no read came after an element was added, so nothing is known of the set"
+        unknown = "" if counts["stable"] else "no read followed an add, so the set was not checked"
         if not reads:
-            unknown = "no read was ok, so nothing is known of the set"
+            unknown = "no read succeeded, so the set was not checked"
         return verdict(
             self.name,
             wrong,

@@ -29,7 +29,7 @@ class _UniqueIds:
         total = sum(map(len, answered.values()))
         unknown = "" if total else "no id was generated"
         details = {"generated": total, "distinct": len(answered)}
-        return verdict(self.name, wrong, f"all {total} ids differ", unknown=unknown, details=details)
+        return verdict(self.name, wrong, f"all {total} ids are unique", unknown=unknown, details=details)
 
 
 unique_ids: Checker = _UniqueIds()

@@ -49,7 +49,7 @@ LISTED = 1_000
 SHOWN = 6
 """How many operations of a conflict are named in its reason."""
 
-UNSETTLED = "clients return and call again within one time stamp, and no order was found: record finer times"
+UNSETTLED = "no linearization was found, but a client's consecutive operations share a timestamp: record finer times"
 
 
 def linearizable(model: Model | str, engine: str | None = None) -> Checker:
@@ -122,7 +122,7 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
         yield judgements()
 
 
-_UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time was used up", engine="zones")
+_UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", engine="zones")
 """The result for objects that there was no time to look at."""
 
 
@@ -166,7 +166,7 @@ def _from_conflicts(
             )
             if found is not None:
                 evidence[key] = found
-                why = "a few operations exclude each other"
+                why = "a small set of operations conflicts"
                 results[key] = EngineResult(Validity.INVALID, engine="zones", choice=why)
     return evidence
 
@@ -243,7 +243,7 @@ def decide(
     model = model.specialised(operations) if model.specialised else model
     result = choose.decide(model, operations, budget, engine, stop)
     if result.validity is Validity.VALID and not is_linearization(model, operations, result.order):
-        reason = "the engine gave an order that is no linearization, which is a defect of the checker"
+        reason = "the engine returned an invalid linearization, which is a bug in the checker"
         return structs.replace(result, validity=Validity.UNKNOWN, reason=reason)
     return result
 
@@ -348,11 +348,11 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
     if result.order:
         return result.reason  # It is no linearization.
     reached = next((each for each in operations if each.index == result.reached), None)
-    got = "" if result.engine == "porcupine" else "; it had only begun"
+    got = "" if result.engine == "porcupine" else "; the search had just started"
     if reached is not None:
         at = "" if begin is None or reached.completed is None else f" at {(reached.completed - begin) / 1e9:.3f} s"
         returned = sum(_return(each) < _return(reached) for each in operations)
-        got = f"; it got to the return of operation {reached.index}{at}, {returned} of {len(operations)} operations"
+        got = f"; it reached the end of operation {reached.index}{at}, {returned} of {len(operations)} operations"
     from .undecided import advice_for
 
     more = next((each for each in ("configurations", "memory") if each in result.reason), "time")
@@ -367,7 +367,9 @@ def _objects(model: Model, history: History, known: Known) -> dict[Value, list[O
     for operation in _without(history, known.valid) if known.valid else history.operations:
         if operation.f not in model.functions:
             those = ", ".join(sorted(model.functions))
-            raise HistoryError(f"operation {operation.index} is a {operation.f}: the model {model.name} has {those}")
+            raise HistoryError(
+                f"operation {operation.index} is a {operation.f}: the model {model.name} supports {those}"
+            )
         objects.setdefault(model.partition(operation), []).append(operation)
     return objects
 
@@ -445,7 +447,7 @@ def _summary(judgements: Sequence[KeyVerdict], evidence: Sequence[Evidence] | No
             )
         if evidence is not None:
             sentence += next((f";{on_key(each.key)} {each.reason}" for each in invalid if each.reason), "")
-            sentence += "; no evidence was found in the time for it, 2 s or a thirtieth of the budget"
+            sentence += "; no counterexample was found within its time limit (2 s or 1/30 of the budget)"
         return Validity.INVALID, sentence
     if unknown:
         return Validity.UNKNOWN, f"{len(unknown)} {of} undecided:{on_key(unknown[0].key)} {unknown[0].reason}"

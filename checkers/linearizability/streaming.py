@@ -97,7 +97,9 @@ class Streaming:
         )
         if event.f not in self._model.functions:
             known = ", ".join(sorted(self._model.functions))
-            raise HistoryError(f"operation {event.operation} is a {event.f}: the model {self._model.name} has {known}")
+            raise HistoryError(
+                f"operation {event.operation} is a {event.f}: the model {self._model.name} supports {known}"
+            )
         key = self._model.partition(operation)
         self._key[event.operation] = key
         if key not in self._objects:

@@ -22,7 +22,7 @@ def _remedies(model: Model, operations: Sequence[Operation]) -> Iterator[str]:
     if kind_of(model) == "counter":
         yield "check only the bounds of each read with --model counter-bounds"
     if _repeats_values(model, operations):
-        yield "test with values that are written once"
+        yield "test with unique values"
     if model.is_own and model.is_read is Model.is_read:
         yield "mark the model's read-only operations with `is_read`"
     if timeouts := sum(each.return_ is None for each in operations):

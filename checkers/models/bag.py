@@ -25,7 +25,7 @@ def unordered_queue() -> Model:
         is_read=lambda each: each.f == "dequeue" and each.outcome == "ok" and each.output is None,
         observes=observes,
         adapt=as_dequeues,
-        summary="the same, but values come out in any order",
+        summary="a queue whose values may be dequeued in any order",
         others=frozenset({"drain"}),
         anomaly=anomaly,
     )
@@ -41,7 +41,7 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     if operation.f == "enqueue":
         if operation.input is None:
             raise OperationError(
-                f"operation {operation.index} enqueues nil, which dequeue answers of an empty queue", operation.index
+                f"operation {operation.index} enqueues nil, which is reserved for an empty queue", operation.index
             )
         return ((ANY, tuple(sorted((*values, operation.input), key=lambda value: repr(canonical(value))))),)
     if not values:

@@ -115,5 +115,5 @@ def arguments(operation: Operation, accounts: int) -> tuple[int, ...]:
             return numbers
     what = "account numbers" if operation.f == "read" else "two account numbers and an amount"
     raise OperationError(
-        f"operation {operation.index}: the input of a {operation.f} is {what}, not {given!r}", operation.index
+        f"operation {operation.index}: the input of a {operation.f} must be {what}, not {given!r}", operation.index
     )

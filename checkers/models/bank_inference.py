@@ -53,8 +53,8 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
         beside=lambda operation: operation.output if operation.outcome == "ok" else None,
         adapt=lambda model, history: Adapted(model, with_values(renamed(history, {"get": "read"}), _plain)),
         others=frozenset({"get"}),
-        summary="transfer [from, to, amount]; read → what accounts hold, never less than 0 (but see bank:overdraft)",
-        assumes="" if balance is not None else "what accounts hold at first is what fits the first reads",
+        summary="transfer [from, to, amount]; read → balances, never negative (but see bank:overdraft)",
+        assumes="" if balance is not None else "initial balances are inferred from the first reads",
         describe_state=lambda state: ", ".join(
             f"{show(name)} {'holds' if least is None else 'changed by'} {held}"
             for name, held, least in cast("tuple[Account, ...]", state)
@@ -210,7 +210,7 @@ def _plain(operation: Operation) -> Operation:
         if all(isinstance(each, tuple) and type(each[1]) is int for each in answer):
             pairs = cast("tuple[tuple[Value, int], ...]", answer)
             return replace(operation, output=tuple([(_account(name), held) for name, held in pairs]))
-    what = f"operation {operation.index}: the output of a read is what each account holds"
+    what = f"operation {operation.index}: the output of a read must be the balance of each account"
     raise OperationError(f"{what}, not {operation.output!r}", operation.index)
 
 
@@ -240,5 +240,5 @@ def _transfer(operation: Operation) -> tuple[Value, Value, int]:
             given = tuple(next((fields[name] for name in names if name in fields), None) for names in FIELDS)
         if type(given[2]) is int and None not in given:
             return _account(given[0]), _account(given[1]), given[2]
-    what = f"operation {operation.index}: the input of a transfer is two accounts and an amount"
+    what = f"operation {operation.index}: the input of a transfer must be two accounts and an amount"
     raise OperationError(f"{what}, not {operation.input!r}", operation.index)

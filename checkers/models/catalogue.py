@@ -42,9 +42,9 @@ def _first(text: str, integer: bool) -> Any:
             key: to_value(each) for key, each in (found if found and isinstance(found, dict) else {"": found}).items()
         }
     except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
-        raise UsageError("what a model holds at first is a value in JSON, as in register:0") from None
+        raise UsageError("the initial value of a model must be JSON, as in register:0") from None
     if integer and {*map(type, values.values())} - {int}:
-        raise UsageError("a counter holds an integer, and so does an account")
+        raise UsageError("the initial value of a counter or an account must be an integer")
     return values if isinstance(found, dict) else values[""]
 
 
@@ -65,10 +65,10 @@ def lock(home: str, anybody: str = "") -> Callable[[str], Model]:
 
 
 def _lock(text: str, make: Callable[[], Model], anybody: Callable[[], Model] | None = None) -> Model:
-    words = {"single": "for one lock, whatever the values", **({"anybody": "may release it"} if anybody else {})}
+    words = {"single": "one lock for all values", **({"anybody": "may release it"} if anybody else {})}
     said = text.split(",")
     if not words.keys() >= {*said}:
-        raise UsageError(f"of this lock can be said: {', '.join(f'{word} ({why})' for word, why in words.items())}")
+        raise UsageError(f"this lock accepts: {', '.join(f'{word} ({why})' for word, why in words.items())}")
     model = anybody() if anybody and "anybody" in said else make()
     return replace(model, adapt=resolve(".lock_names:single", __package__)) if "single" in said else model
 
@@ -77,7 +77,7 @@ def permits(text: str) -> Model:
     """A semaphore from the number of its permits, and perhaps more words."""
     number, comma, words = text.partition(",")
     if not number.isdecimal() or not int(number):
-        raise UsageError("a semaphore has a number of permits, as in semaphore:2")
+        raise UsageError("a semaphore needs a number of permits, as in semaphore:2")
     make = partial(resolve(".locks:semaphore", __package__), int(number))
     return _lock(words, make) if comma else make()
 
@@ -163,7 +163,7 @@ CHECKERS: Final[Mapping[str, CheckerKind]] = {
     "total-queue": CheckerKind(
         "..queues:total_queue",
         "enqueue dequeue drain",
-        "the same of a queue",
+        "lost, unknown and duplicated queue elements",
         {"redelivery": {"at_most_once": False}},
     ),
     "watch": CheckerKind(
@@ -171,12 +171,12 @@ CHECKERS: Final[Mapping[str, CheckerKind]] = {
         "put delete compact watch follow drain",
         "changes that a stream lost, repeated or reordered",
     ),
-    "unique-ids": CheckerKind("..unique_ids:unique_ids", "generate", "ids given out twice"),
-    "counter-bounds": CheckerKind("..counters:counter", "add inc decr read", "reads outside of the possible sums"),
+    "unique-ids": CheckerKind("..unique_ids:unique_ids", "generate", "duplicate ids"),
+    "counter-bounds": CheckerKind("..counters:counter", "add inc decr read", "reads outside the possible range"),
     "lock": CheckerKind(
         "..locks:lock",
         "acquire release",
-        "a lock held by two, tokens that do not grow",
+        "two holders of one lock, fencing tokens that do not increase",
         {"leases": {"leases": True}},
     ),
 }
@@ -202,7 +202,7 @@ def by_name(name: str) -> Model:
     told = MODELS[kind].told
     if told is None:
         others = ", ".join(other for other, each in MODELS.items() if each.told)
-        raise UsageError(f"the model {kind} has nothing to be said after its name: {others} have")
+        raise UsageError(f"the model {kind} takes no argument; these models do: {others}")
     try:
         return replace(told(text), name=f"{kind}:{text}")
     except UsageError as error:
@@ -220,7 +220,7 @@ def named(name: str) -> Model | Checker:
     words = CHECKERS[kind].words
     if colon and word not in words:
         said = " or ".join(f"{kind}:{other}" for other in words) or f"{kind} alone"
-        raise UsageError(f"no checker named {name!r}: there is {said}")
+        raise UsageError(f"no checker named {name!r}: use {said}")
     return CHECKERS[kind].make(word)
 
 
@@ -230,11 +230,11 @@ def model_of(given: object) -> Model:
         return by_name(given)
     if not isinstance(given, Model):
         instead = f"call it, as in {given.__name__}()" if isinstance(given, FunctionType) else ""
-        raise mistaken("a model is a splitbrain.Model or a name such as 'register'", given, instead)
+        raise mistaken("a model must be a splitbrain.Model or a name such as 'register'", given, instead)
     return given
 
 
-ADVICE: Final = "choose a model with --model (`splitbrain list models` has them all)"
+ADVICE: Final = "choose a model with --model (see `splitbrain list models`)"
 
 
 class NoModelError(UsageError):

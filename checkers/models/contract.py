@@ -11,7 +11,7 @@ from .model import Model, State, describe
 
 MOST_STATES: Final = 1000
 """How many states are tried."""
-FORM: Final = "give a tuple of pairs, an output that is allowed and the state that follows, as in ((None, state),)"
+FORM: Final = "return a tuple of (allowed output, next state) pairs, as in ((None, state),)"
 
 
 def misstep(model: Model, operations: Iterable[Operation]) -> str:
@@ -21,7 +21,7 @@ def misstep(model: Model, operations: Iterable[Operation]) -> str:
         try:
             takes.bind(None, None)
         except TypeError:
-            return f"the step of the model {model.name} takes {takes}: it is given a state and an operation"
+            return f"the step of the model {model.name} takes {takes}: it must accept a state and an operation"
     states: set[State] = {model.initial}
     for operation in operations:
         for state in [*states]:
@@ -31,7 +31,7 @@ def misstep(model: Model, operations: Iterable[Operation]) -> str:
                 return ""
             wrong = _wrong(steps)
             if wrong:
-                return f"the step of the model {model.name} gave {steps!r:.100} for {describe(operation)}: {wrong}"
+                return f"the step of the model {model.name} returned {steps!r:.100} for {describe(operation)}: {wrong}"
             states.update(step[1] for step in steps)
         if len(states) > MOST_STATES:
             break

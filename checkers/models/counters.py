@@ -30,7 +30,7 @@ def counter(initial: int = 0) -> Model:
         blind=blind,
         adapt=lambda model, history: Adapted(model, renamed(history, {"get": "read"})),
         others=frozenset({"get"}),
-        summary="0 at first: add an integer; inc and decr by an integer or by 1; read → the sum",
+        summary="initially 0; add an integer; inc and decr by an integer or by 1; read → the sum",
     )
 
 
@@ -64,7 +64,7 @@ def change(operation: Operation) -> int:
     if amount is None and operation.f != "add":
         amount = 1
     if type(amount) is not int:
-        what = f"operation {operation.index}: the input of {operation.f} is an integer"
+        what = f"operation {operation.index}: the input of {operation.f} must be an integer"
         raise OperationError(f"{what}, not {operation.input!r}", operation.index)
     return -amount if operation.f == "decr" else amount
 

@@ -19,7 +19,7 @@ def invented(request: Value, answer: Value) -> str:
     for step in answer if asked else ():
         found = _plain(step)
         if found is None or asked.isdisjoint({found, (*found[:2], str(None))}):
-            return f"the answer has the step {show(step)}, which was not requested"
+            return f"the response contains the step {show(step)}, which was not requested"
     return ""
 
 

@@ -45,7 +45,7 @@ def model_with(model: Model, history: History) -> Model:
         may_be_missing = kind in OF_VALUES and not functions(history).isdisjoint(("delete", "create"))
         return with_missing_keys(found, initial) if may_be_missing and each is None and not said else found
     if kind in _NAMED:
-        raise UsageError(f"the model {model.name} has other first values: give them only once")
+        raise UsageError(f"the model {model.name} already has different initial values: specify them only once")
     if kind == "multi-register":
         keys = {canonical(key): key for operation in history for _, key, _ in steps(operation)}.values()
         held = ((key, value) for key in sorted(keys, key=repr) if (value := first_of(initial, key)) is not None)
@@ -55,7 +55,7 @@ def model_with(model: Model, history: History) -> Model:
 
         return transactions(initial)
     if kind not in _COLLECTIONS:
-        raise UsageError(f"the model {model.name} takes no such first values")
+        raise UsageError(f"the model {model.name} does not accept these initial values")
     # The hints of a collection take for granted that some operation has put each element in.
     plain = replace(
         model, name=f"{model.name} holding {text}", observes=lambda *_: True, marks=Model.marks, narrowed=None
@@ -88,7 +88,7 @@ def with_missing_keys(model: Model, initial: Value) -> Model:
 def elements(name: str, value: Value) -> tuple[Value, ...]:
     """The elements of the first value of a collection. Raises UsageError if it is no list."""
     if value is not None and (not isinstance(value, tuple) or None in value):
-        raise UsageError(f"the first value of a {name} is the list of its elements, as in [1,2]")
+        raise UsageError(f"the initial value of a {name} must be a list of elements, as in [1,2]")
     return value or ()
 
 
@@ -133,5 +133,5 @@ def _with_states(model: Model, states: Mapping[str, State]) -> Model:
         specialised=None,
         beside=lambda operation: (operation.key, model.beside(operation)),
         anomaly=unnamed,
-        describe_state=lambda state: "its first value" if state == _UNTOUCHED else model.describe_state(state),
+        describe_state=lambda state: "its initial value" if state == _UNTOUCHED else model.describe_state(state),
     )

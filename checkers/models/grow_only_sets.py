@@ -28,7 +28,7 @@ def grow_only_set() -> Model:
         agrees=agrees,
         adapt=adapt,
         others=frozenset({"get", "remove", "contains"}),
-        summary="empty at first: add, remove → whether it changed; contains; read → all elements, in any order",
+        summary="initially empty; add, remove → whether it changed; contains; read → all elements, in any order",
         anomaly=anomaly,
         describe_state=lambda state: "{" + ", ".join(sorted(map(show, cast("frozenset[Hashable]", state)))) + "}",
     )

@@ -37,7 +37,7 @@ def kv() -> Model:
         observes=observes,
         blind=blind,
         adapt=lambda model, history: _adapted(model, history, NOTHING),
-        summary='one value, null or "" at first; append to a text, or an element to a list',
+        summary='one value, initially null or ""; append extends a string or a list',
         others=frozenset({"delete", "read", "write"}),
         anomaly=anomaly,
     )
@@ -108,7 +108,7 @@ def text(operation: Operation) -> str:
     """The string that is put or appended. Raises OperationError if it is none."""
     if isinstance(operation.input, str):
         return operation.input
-    what = f"operation {operation.index}: the input of {operation.f} is a string"
+    what = f"operation {operation.index}: the input of {operation.f} must be a string"
     raise OperationError(f"{what}, not {operation.input!r}", operation.index)
 
 

@@ -15,7 +15,7 @@ def cas_register0() -> Model:
     return replace(
         cas_register(0),
         name="cas-register0",
-        summary="a cas-register that holds 0 at first, and where a read of null may be of any value: Knossos' data",
+        summary="for Knossos test data: a cas-register that starts at 0, where a read of null matches any value",
         step=step,
         beside=says_nothing,
         access=access,

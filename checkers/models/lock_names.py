@@ -16,10 +16,10 @@ from .model import Adapted, Model
 from .refusals import without_refusals
 from .values import canonical
 
-NOTE = "the values of acquire and release were taken for the names of {} locks; where they are none, say {}:single"
+NOTE = "the values of acquire and release were interpreted as the names of {} locks; for one lock, use {}:single"
 HOLDERS = (
-    "no two clients ask for the same lock, so the values may name the holders of one lock, which several held at once: "
-    "say --model {}:single, or --fields key=FIELD if they name locks"
+    "no two clients request the same lock, so the values may instead name concurrent holders of a single lock: "
+    "pass --model {}:single, or --fields key=FIELD if they name locks"
 )
 
 

@@ -77,14 +77,14 @@ def semaphore(permits: int) -> Model:
         held = cast("tuple[tuple[int, int], ...]", state)
         return "free" if not held else ", ".join(f"{times} held by process {process}" for process, times in held)
 
-    return _owned("semaphore", (), step, told, "so many permits, which acquire takes and release gives back")
+    return _owned("semaphore", (), step, told, "N permits; acquire takes one and release returns it")
 
 
 def unknown_semaphore() -> Model:
     """A semaphore of which has to be said yet how many permits it has."""
 
     def ask(_model: Model, _history: History) -> Adapted:
-        raise UsageError("how many permits has the semaphore? Say it, as in semaphore:2")
+        raise UsageError("a semaphore needs a number of permits, as in semaphore:2")
 
     return replace(semaphore(1), adapt=ask)
 
@@ -114,7 +114,7 @@ def fenced_mutex() -> Model:
         require_tokens(adapted.history)
         return adapted
 
-    model = _owned("fenced-mutex", (None, None), step, told, "a lock; acquire → a token greater than all before")
+    model = _owned("fenced-mutex", (None, None), step, told, "a lock; acquire → an increasing fencing token")
     return replace(model, adapt=adapt)
 
 
@@ -123,7 +123,7 @@ def require_tokens(history: History) -> None:
     answered = [each for each in history if each.f == "acquire" and each.outcome == "ok" and each.output is not None]
     others = [each for each in answered if token(each) is None]
     if 0 < len(others) < len(answered):
-        why = f"acquire answered {show(others[0].output)}, where others answered a fencing token, a whole number"
+        why = f"acquire returned {show(others[0].output)}, but other acquires returned an integer fencing token"
         raise AnswerError(f"operation {others[0].index}: {why}", others[0].index)
 
 

@@ -162,9 +162,9 @@ class Model:
             or isinstance(self.functions, str)
             or not isinstance(self.functions, Iterable)
         ):
-            raise UsageError("a model has a name and a set of names of operations: Model('tally', {'add', 'read'}, …)")
+            raise UsageError("a model needs a name and a set of operation names: Model('tally', {'add', 'read'}, …)")
         if not callable(self.step):
-            raise mistaken("the `step` of a model is a function of a state and an operation", self.step)
+            raise mistaken("the `step` of a model must be a function of a state and an operation", self.step)
         _require_hash(self.initial)
         object.__setattr__(self, "functions", frozenset(self.functions))
 
@@ -206,7 +206,7 @@ def _require_hash(state: object) -> None:
         hash(state)
     except TypeError:
         instead = "use a tuple or a frozenset"
-        raise mistaken("the state of a model is something that can be hashed", state, instead) from None
+        raise mistaken("the state of a model must be hashable", state, instead) from None
 
 
 def _received(data: bytes) -> Model:

@@ -34,11 +34,11 @@ def infer(history: History) -> Model:
     """
     names = functions(history)
     if names and names <= READS:
-        raise NoModelError(f"reads alone do not tell what is read: {ADVICE}")
+        raise NoModelError(f"cannot infer a model from reads alone: {ADVICE}")
     writing = frozenset({f for f in names if f in WRITING and names.isdisjoint(("remove", "contains"))})
     if writing and have_no_input(history, writing) and any(answers(history, f) - {None} for f in writing):
         those = ", ".join(sorted(writing))
-        raise NoModelError(f"nobody says what to {those}: the system chose it, and no model judges that: {ADVICE}")
+        raise NoModelError(f"{those} has no input, and no model checks values that the system chooses: {ADVICE}")
     models: dict[str, Model] = {}
     for name, kind in MODELS.items():
         if kind.suits:
@@ -52,18 +52,18 @@ def infer(history: History) -> Model:
         first, *others = sorted(names)
         said = "".join(f" --f {name}=put" for name in others[:1])
         raise NoModelError(
-            f"the operations are called {', '.join(sorted(names))}: say what they do, as in --f {first}=get{said}"
+            f"the operations are called {', '.join(sorted(names))}: map them to known ones, as in --f {first}=get{said}"
         )
     if not known:
         raise NoModelError(
-            f"no model has the operation{'s' if len(names) > 1 else ''} {', '.join(sorted(names))}: {ADVICE}, "
-            f"or say which known operation one is: --f {min(odd)}=NAME"
+            f"no model supports the operation{'s' if len(names) > 1 else ''} {', '.join(sorted(names))}: {ADVICE}, "
+            f"or map to a known operation with --f {min(odd)}=NAME"
         )
     for name in known:
         suits = MODELS[name].suits
         if resolve(suits, __package__)(history):
             return models[name]
-    raise NoModelError(f"what was read is nothing that can have been written, to a {known[0]} or its like: {ADVICE}")
+    raise NoModelError(f"the values read do not match the writes of a {known[0]} or a similar model: {ADVICE}")
 
 
 def recorded(history: History, reading: "Reading | None" = None) -> Model:
@@ -86,9 +86,7 @@ def recorded(history: History, reading: "Reading | None" = None) -> Model:
     try:
         return model_with(model, history)
     except UsageError:
-        raise NoModelError(
-            f"objects are said to hold {as_json(first)} at first, and a {model.name} cannot: {ADVICE}"
-        ) from None
+        raise NoModelError(f"the initial value {as_json(first)} is not valid for a {model.name}: {ADVICE}") from None
 
 
 def anything(_: History) -> bool:

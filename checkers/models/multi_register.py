@@ -35,8 +35,8 @@ def multi_register() -> Model:
         observes=observes,
         agrees=agrees,
         adapt=by_component,
-        assumes="transactions as strictly serializable, Elle judges weaker levels",
-        summary='lists of ["r", key, null], ["w", key, value], ["append", key, element], each list at one moment',
+        assumes="requires strict serializability; Elle checks weaker levels",
+        summary='lists of ["r", key, null], ["w", key, value], ["append", key, element], each applied atomically',
         describe_state=lambda state: ", ".join(
             f"{show(key)} = {show(value)}" for key, value in cast("tuple[tuple[Value, Value], ...]", state)
         ),
@@ -126,7 +126,7 @@ def steps(operation: Operation) -> tuple[Micro, ...]:
     """The steps of the transaction. Raises OperationError if its input is something else."""
     found = micros(operation.input)
     if found is None:
-        what = f'operation {operation.index}: the input of {operation.f} is a list of steps such as ["r", "x", null]'
+        what = f'operation {operation.index}: the input of {operation.f} must be a list of steps like ["r", "x", null]'
         raise OperationError(f"{what}, not {operation.input!r}", operation.index)
     return found
 
@@ -154,7 +154,7 @@ def by_component(model: Model, history: History) -> Adapted:
     that was not requested.
     """
     if len(history) and not any(map(steps, history)):
-        raise OperationError("no transaction has any step, so there is nothing to judge", history[0].index)
+        raise OperationError("no transaction has any step, so there is nothing to check", history[0].index)
     parents: dict[object, object] = {}
     names: dict[object, Value] = {}
 

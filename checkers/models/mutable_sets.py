@@ -26,7 +26,7 @@ def adapt(model: Model, history: History) -> Adapted:
     history = _with_booleans(history)
     if have_no_input(history, {"remove", "contains"}):  # The keys are the elements, as in a map.
         if "read" in functions(history) or any(each.key is None for each in history):
-            raise HistoryError("remove and contains name no element: say which field has it, with --fields input=NAME")
+            raise HistoryError("remove and contains have no element: specify its field with --fields input=NAME")
         history = reworded(history, lambda each: replace(each, input=None))
     whole = Model(
         model.name,

@@ -21,7 +21,7 @@ def mutex() -> Model:
         observes=observes,
         beside=lambda operation: operation.process,
         adapt=lock_names.by_name,
-        summary="a lock, free at first; its name is the key or the value",
+        summary="a lock, initially free; its name is the key or the value",
         assumes="only its holder releases it",
         anomaly=anomaly,
         describe=describe,

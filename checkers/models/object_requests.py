@@ -75,5 +75,5 @@ def _arguments(operation: Operation) -> tuple[Expected, Value]:
         return given[0], given[1]
     what = "a tag" if operation.f == "delete-if" else "the list [tag, content]"
     raise OperationError(
-        f"operation {operation.index}: the input of a {operation.f} is {what}, not {given!r}", operation.index
+        f"operation {operation.index}: the input of a {operation.f} must be {what}, not {given!r}", operation.index
     )

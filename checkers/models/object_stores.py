@@ -294,7 +294,7 @@ def adapt(model: Model, history: History) -> Adapted:
         return Adapted(model, history)
     if previous := (answers(history, "create") & written) - {False, True}:
         index = next(each.index for each in history if each.f == "create" and each.output in previous)
-        raise AnswerError(f"operation {index}: a create answers a tag or whether it was done, not a content", index)
+        raise AnswerError(f"operation {index}: a create must return a tag or a boolean, not the content", index)
 
     def untagged(each: Operation) -> Operation:
         if each.f != "get":

@@ -132,6 +132,6 @@ def parse_names(texts: Iterable[str]) -> Mapping[str, str]:
         for pair in text.split(","):
             recorded, equals, meant = (part.strip() for part in pair.partition("="))
             if not (recorded and equals and meant):
-                raise UsageError(f"{pair!r}: say what an operation is called and what it means, as in put=write")
+                raise UsageError(f"{pair!r}: expected NAME=OPERATION, as in put=write")
             names[recorded] = meant
     return names

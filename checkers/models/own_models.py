@@ -39,9 +39,7 @@ def fitted(model: Model, history: History) -> Adapted:
                 meant[f] = None
             elif trial.is_accepted(output=True):
                 meant[f] = True
-    notes = (
-        f"{f} has no answer beside its input, so it counts as answering {show(it)}" for f, it in meant.items() if it
-    )
+    notes = (f"{f} only echoes its input, so its result is assumed to be {show(it)}" for f, it in meant.items() if it)
     history = with_values(
         history, lambda it: replace(it, output=meant.get(it.f, it.output)) if it.outcome == "ok" else it
     )

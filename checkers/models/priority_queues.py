@@ -14,8 +14,8 @@ from .step_kinds import kind
 def priority_queue(first: str = "min") -> Model:
     """A queue that gives out the least value first, or with `max` the greatest. Of a list, the first element counts."""
     if first not in ("min", "max"):
-        raise UsageError("a priority queue gives out min or max first, as in priority-queue:max")
-    summary = "pop and peek → a least value; of [priority, value] the priority counts"
+        raise UsageError("the order of a priority queue must be min or max, as in priority-queue:max")
+    summary = "pop and peek → a smallest value; [priority, value] pairs are ordered by priority"
     return push_and_pop("priority-queue", summary, _least_first if first == "min" else _greatest_first)
 
 

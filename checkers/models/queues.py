@@ -23,7 +23,7 @@ def queue() -> Model:
         is_read=lambda each: each.f == "peek" or (each.f == "dequeue" and each.outcome == "ok" and each.output is None),
         observes=observes,
         adapt=as_dequeues,
-        summary="empty at first: dequeue and peek → the oldest value, null if there is none; drain → all values",
+        summary="initially empty; dequeue and peek → the oldest value, null if there is none; drain → all values",
         others=frozenset({"drain"}),
         anomaly=anomaly,
     )
@@ -39,7 +39,7 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     if operation.f == "enqueue":
         if operation.input is None:
             raise OperationError(
-                f"operation {operation.index} enqueues nil, which dequeue answers of an empty queue", operation.index
+                f"operation {operation.index} enqueues nil, which is reserved for an empty queue", operation.index
             )
         return ((ANY, (*values, operation.input)),)
     return ((values[0], values if operation.f == "peek" else values[1:]),) if values else ((None, ()),)

@@ -9,7 +9,7 @@ from splitbrain.histories.formats.vocabulary import TAKEN, known_meaning, normal
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-NOTE: Final = "acquires that answered {} did not get the lock, as others answered {}"
+NOTE: Final = "acquires that returned {} are treated as unsuccessful, because others returned {}"
 
 _TAKEN: Final = TAKEN | {"unavailable", "no", "n", "false"}
 """What else an acquire answers that did not get the lock."""

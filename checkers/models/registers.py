@@ -22,12 +22,12 @@ from .values import canonical, same
 NAMES: Final = {"get": "read", "put": "write"}
 """What others call a register's operations, where values are written whole."""
 
-SUMMARY: Final = "the same, and cas [expected, new] → whether it was done"
+SUMMARY: Final = "a register with cas [expected, new] → whether it succeeded"
 
 
 def register(initial: Value = None) -> Model:
     """A register with `read` and `write`."""
-    return _model("register", frozenset({"read", "write"}), initial, "one value, null at first")
+    return _model("register", frozenset({"read", "write"}), initial, "one value, initially null")
 
 
 def cas_register(initial: Value = None) -> Model:
@@ -86,12 +86,13 @@ def arguments(operation: Operation) -> tuple[Value, Value]:
     pair = operation.input
     if not isinstance(pair, tuple) or len(pair) != 2:
         raise OperationError(
-            f"operation {operation.index}: the input of a cas is a pair (expected, new), not {pair!r}", operation.index
+            f"operation {operation.index}: the input of a cas must be a pair (expected, new), not {pair!r}",
+            operation.index,
         )
     if operation.outcome == "ok" and not isinstance(operation.output, bool):
         answer = operation.output
         raise AnswerError(
-            f"operation {operation.index}: the output of a cas is true or false, not {answer!r}", operation.index
+            f"operation {operation.index}: the output of a cas must be true or false, not {answer!r}", operation.index
         )
     return pair[0], pair[1]
 

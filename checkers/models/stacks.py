@@ -16,14 +16,14 @@ _NAMES: Final = {"enqueue": "push", "insert": "push", "add": "push", "dequeue": 
 
 def stack() -> Model:
     """A stack, empty at first."""
-    summary = "empty at first: pop and peek → the newest value, null if there is none"
+    summary = "initially empty; pop and peek → the newest value, null if there is none"
     return push_and_pop("stack", summary, _step)
 
 
 def pushed_value(push: Operation) -> Value:
     """The input of a push. Raises HistoryError for nil."""
     if push.input is None:
-        raise HistoryError(f"operation {push.index} pushes nil, which pop answers if there is no value")
+        raise HistoryError(f"operation {push.index} pushes nil, which is reserved for an empty container")
     return push.input
 
 

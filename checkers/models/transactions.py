@@ -46,7 +46,7 @@ def transactions(initial: Value = "") -> Model:
         observes=observes,
         blind=blind,
         partition=one_object,
-        summary="several keys at one moment: multi_get keys → values; multi_put [key, value] pairs; swap two keys",
+        summary="atomic multi-key operations: multi_get keys → values; multi_put [key, value] pairs; swap two keys",
     )
 
     def among(operations: Sequence[Operation]) -> Model:
@@ -106,7 +106,7 @@ def keys(operation: Operation) -> tuple[Value, ...]:
         return given
     what = "keys" if operation.f == "multi_get" else "two keys"
     raise OperationError(
-        f"operation {operation.index}: the input of {operation.f} is {what}, not {given!r}", operation.index
+        f"operation {operation.index}: the input of {operation.f} must be {what}, not {given!r}", operation.index
     )
 
 
@@ -118,5 +118,6 @@ def pairs(operation: Operation) -> tuple[tuple[Value, Value], ...]:
         if len(found) == len(given):
             return found
     raise OperationError(
-        f"operation {operation.index}: the input of multi_put is pairs of key and value, not {given!r}", operation.index
+        f"operation {operation.index}: the input of multi_put must be pairs of key and value, not {given!r}",
+        operation.index,
     )

@@ -29,7 +29,7 @@ def versioned(initial: Value = None) -> Model:
         functions=frozenset({"put", "get"}),
         initial=(initial, 0),
         step=Programmed(step, program, cells=lambda state: dict(enumerate(state))),
-        summary="put [value, version] → whether that was the version; get → [value, version], at first [null, 0]",
+        summary="put [value, version] → whether the version matched; get → [value, version], initially [null, 0]",
         is_read=lambda operation: operation.f == "get" or (operation.outcome == "ok" and operation.output is False),
         is_reset=lambda operation: operation.f == "hold",
         observes=lambda operation, mutator: operation.f != "hold" and not took_no_effect(mutator),
@@ -105,7 +105,7 @@ def arguments(operation: Operation) -> tuple[Value, int]:
     match operation.input:
         case (value, int(version)):
             return value, version
-    what = f"operation {operation.index}: the input of a put is a value and the version that it replaces"
+    what = f"operation {operation.index}: the input of a put must be a value and the version that it replaces"
     raise OperationError(f"{what}, not {operation.input!r}", operation.index)
 
 

@@ -23,7 +23,7 @@ def versioned_register() -> Model:
         functions=frozenset({"read", "write", "cas"}),
         initial=(0, None),
         step=Programmed(step, program, cells=lambda state: dict(enumerate(state)), agrees=agrees),
-        summary="read → [version, value], at first [0, null]; write and cas as of a register → the version they made",
+        summary="read → [version, value], initially [0, null]; write and cas → the new version",
         is_read=lambda operation: operation.f == "read" or operation.output is False,
         is_reset=lambda operation: operation.f != "read" and type(operation.output) is int,
         agrees=agrees,
@@ -40,7 +40,8 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
     pair = operation.input
     if not isinstance(pair, tuple) or len(pair) != 2:
         raise OperationError(
-            f"operation {operation.index}: the input of a cas is a pair (expected, new), not {pair!r}", operation.index
+            f"operation {operation.index}: the input of a cas must be a pair (expected, new), not {pair!r}",
+            operation.index,
         )
     return ((version + 1, (version + 1, pair[1])),) if same(value, pair[0]) else ((False, state),)
 

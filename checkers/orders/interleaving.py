@@ -112,9 +112,9 @@ class _Search:
             if all(map(int.__ge__, configuration, self.goals)):
                 return Found(self.indexes(order))
             if len(seen) >= limit:
-                return Found(reason=f"no order among {limit:,} configurations")
+                return Found(reason=f"no order was found within {limit:,} states")
             if deadline is not None and monotonic() > deadline:
-                return Found(reason="the time is used up")
+                return Found(reason="the time limit was reached")
             seen.add(configuration)
             stack.append(self.choices(configuration, order))
         return Found()

@@ -59,12 +59,14 @@ def versions(model: Model, history: History) -> tuple[Versions, ...]:
     Raises UsageError for a model whose operations have no `access`, HistoryError for an operation unknown to it.
     """
     if model.access is None:
-        raise UsageError(f"the model {model.name} is no register: this guarantee is judged for registers only")
+        raise UsageError(f"the model {model.name} is not a register: this guarantee applies only to registers")
     registers: dict[Value, list[Operation]] = {}
     for operation in history.operations:
         if operation.f not in model.functions:
             known = ", ".join(sorted(model.functions))
-            raise HistoryError(f"operation {operation.index} is a {operation.f}: the model {model.name} has {known}")
+            raise HistoryError(
+                f"operation {operation.index} is a {operation.f}: the model {model.name} supports {known}"
+            )
         if operation.outcome != "fail":
             registers.setdefault(model.partition(operation), []).append(operation)
     return tuple(_versions(model, key, operations) for key, operations in registers.items())

@@ -45,7 +45,7 @@ def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str
         if each.f in ("watch", "final-watch") and each.outcome == "ok":
             values = _logged(each.output)
             if values is None:
-                return [], 0, f"operation {each.index} ({each.f}) answered no map with a list under `log`"
+                return [], 0, f"operation {each.index} ({each.f}) did not return a map with a list under `log`"
             logs.setdefault(each.process, []).extend((value, each) for value in values)
     acknowledged = sorted((each for each in possible if each.outcome == "ok"), key=lambda each: each.return_ or 0)
     wrong += [finding for log in logs.values() for finding in _against_writes(log, writes, acknowledged)]
@@ -77,7 +77,9 @@ def _against_writes(
     for value, watch in log:
         write, who = writes.get(value), client(watch)
         if write is None or watch.precedes(write):
-            yield ValueAnomaly("invented change", f"{who} received {show(value)}, which nobody had written", (watch,))
+            yield ValueAnomaly(
+                "invented change", f"{who} received {show(value)}, which no client had written", (watch,)
+            )
             continue
         if value in seen:
             yield ValueAnomaly("repeated or reordered change", f"{who} received {show(value)} twice", (write, watch))
@@ -85,7 +87,7 @@ def _against_writes(
         while due < len(acknowledged) and (earlier := acknowledged[due]).precedes(write):
             due += 1
             if earlier.input not in ever:
-                sentence = f"{who} was never told of the write of {show(earlier.input)}"
+                sentence = f"{who} never received the write of {show(earlier.input)}"
                 yield ValueAnomaly("missed change", sentence, (earlier, watch))
             elif earlier.input not in seen:
                 sentence = f"{who} received {show(value)} before the older {show(earlier.input)}"

@@ -70,14 +70,14 @@ class _Kafka:
         messages = sum(len(entries(each)) for operations in logs.values() for each in filter(polled, operations))
         unpolled = [send for operations in logs.values() for send in _unpolled(operations)]
         if polls and _is_unrecorded(polls[-1]):  # the last polls may have had what all others lack
-            doubtful, why = [each.operations[0] for each in unshown], "the answers of the last polls are not recorded"
+            doubtful, why = [each.operations[0] for each in unshown], "the responses to the last polls are not recorded"
         else:
             wrong += unshown
             doubtful = [send for send in unpolled if polls and send.precedes(polls[-1])]
-            why = "too few polls of their logs followed to call them lost" if doubtful else "no poll followed them"
-        rest = f"acknowledged messages that no poll has: {len(unpolled):,}, but {why}"
+            why = "too few polls of their logs followed to prove them lost" if doubtful else "no poll followed them"
+        rest = f"acknowledged messages that no poll returned: {len(unpolled):,}, but {why}"
         fine = f"{answered:,} polls with {messages:,} messages agree with the messages that were sent"
-        unknown = "" if messages else "no poll returned a message, so nothing is known of the logs"
+        unknown = "" if messages else "no poll returned a message, so the logs were not checked"
         if messages and doubtful:
             first = doubtful[0]
             unknown = f"{rest}; one is {show(first.input)} in log {show(first.key)} (operation {first.index})"

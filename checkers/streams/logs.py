@@ -51,7 +51,7 @@ class _Log:
         unknown = unread(by_key.values())
         for each in filter(polled, history.operations):
             if isinstance(each.output, tuple) and len(entries(each)) < len(each.output):
-                unknown = f"operation {each.index}: a poll must answer pairs of offset and message, for one key"
+                unknown = f"operation {each.index}: a poll must return [offset, message] pairs for one key"
                 break
         return verdict(self.name, wrong, f"{polls} polls agree with the messages that were sent", unknown=unknown)
 
@@ -65,7 +65,7 @@ def unread(logs: Collection[Sequence[Operation]]) -> str:
     polls = [each for operations in logs for each in operations if polled(each)]
     if any(map(entries, polls)):
         return ""
-    return f"no poll {'returned a message' if polls else 'was ok'}, so nothing is known of the logs"
+    return f"no poll {'returned a message' if polls else 'succeeded'}, so the logs were not checked"
 
 
 def offsets_given_twice(operations: Sequence[Operation]) -> list[ValueAnomaly]:

@@ -82,7 +82,7 @@ def _pairs(logs: Value) -> Iterator[tuple[Value, Value]]:
 def _other_log(request: Value, answer: Value) -> str:
     asked = dict(_pairs(request))
     others = (key for key, _ in _pairs(answer) if key not in asked)
-    return next((f"the answer names the log {show(key)}, which was not requested" for key in others), "")
+    return next((f"the response names the log {show(key)}, which was not requested" for key in others), "")
 
 
 def skipped(operations: Sequence[Operation]) -> list[ValueAnomaly]:

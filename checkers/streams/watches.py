@@ -75,7 +75,7 @@ class _Watches:
 def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
     """The findings, the number of changes that were delivered, and why the history may prove too little."""
     if odd := next((each for each in operations if not _well_formed(each)), None):
-        return [], 0, f"operation {odd.index} ({odd.f}) has another form than docs/reference/models.md describes"
+        return [], 0, f"operation {odd.index} ({odd.f}) does not match the format in docs/reference/models.md"
     values = [(each.key, each.input) for each in operations if each.f == "put"]
     if len(set(values)) < len(values):
         return [], 0, "a value was put twice under one key, so changes cannot be told apart: write unique values"
@@ -126,9 +126,9 @@ class _Log:
         for before, change in pairwise((Change(start - 1, None, None), *changes)):
             writer = self._writers.get(change)
             if writer is None or read.precedes(writer):
-                yield ValueAnomaly("invented change", f"{who} was told that {change}, which nobody had done", (read,))
+                yield ValueAnomaly("invented change", f"{who} was told that {change}, which no client did", (read,))
             elif change.revision <= before.revision:
-                sentence = f"{who} was told that {change} when it waited for revision {before.revision + 1} or later"
+                sentence = f"{who} was told that {change} while expecting revision {before.revision + 1} or later"
                 yield ValueAnomaly("repeated or reordered change", sentence, (writer, read))
         delivered = {change.revision for change in changes}
         ended = read.f == "drain" and not changes

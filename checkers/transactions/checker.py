@@ -119,11 +119,11 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
     elif validity is Validity.UNKNOWN or level in OF_ITEMS or found.weakest_violated not in (level, *weaker(level)):
         reason = own.clause + (f"; {in_words(found.strongest)} holds" if found.strongest else "")
     if not count:
-        validity, reason = Validity.UNKNOWN, "no transaction was ok"
+        validity, reason = Validity.UNKNOWN, "no transaction committed"
     elif not any(given.steps_of(t) for t, outcome in enumerate(given.outcome) if outcome == OK):
-        return Verdict(level, Validity.UNKNOWN, "no transaction that was ok had any step", judged=0)
+        return Verdict(level, Validity.UNKNOWN, "all committed transactions are empty", judged=0)
     elif validity is Validity.VALID and not given.omitted and not _has_reads(given):
-        reason += ", but none of them read, so no answer could have been wrong"
+        reason += ", but none of them read anything, so no violation was possible"
     return Verdict(level, validity, reason, details=_details(found))
 
 
@@ -173,7 +173,7 @@ def _by_linearizability(history: History, given: Transactions, unknown: Verdict,
             found, checker=proven, reason=f"{in_words(proven)} is violated; weaker levels are unknown because {why}"
         )
     if found.validity is Validity.UNKNOWN and given.omitted:
-        limit = "the search reached its limit: give it more --time or --memory, or write each value only once"
+        limit = "the search reached its limit: increase --time or --memory, or write each value only once"
         return replace(unknown, reason=unknown.reason.replace(given.omitted, limit))
     return unknown
 

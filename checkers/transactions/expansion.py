@@ -87,15 +87,15 @@ class Expansion:
     def _existence(self, key: Value, where: Value, operation: int) -> list[Any]:
         """The read that says that a key had a row which met the predicate. None if the history lacks its origin."""
         if self.initial is None and key not in self.inserted:
-            why = f"operation {operation} found a row of key {show(key)}, which nobody inserted"
-            self.omitted = self.omitted or f"{why} (give the first rows with --initial)"
+            why = f"operation {operation} found a row of key {show(key)}, which was never inserted"
+            self.omitted = self.omitted or f"{why} (specify the initial rows with --initial)"
             return []
         if where is None:
             return [("r", key, _ANY_ROW)]
         predicate = parse(where) if isinstance(where, str) else None
         of_key = meets(predicate.of_key, key) if predicate else None
         if of_key is None:
-            self.omitted = self.omitted or f"the predicate {show(where)[:80]} of operation {operation} is not judged"
+            self.omitted = self.omitted or f"the predicate {show(where)[:80]} of operation {operation} is not checked"
         return [("r", key, _NO_ROW if of_key is False else _Matched(predicate.of_value if predicate else ()))]
 
     def _first(self, key: Value) -> Value:
@@ -162,7 +162,7 @@ class Expansion:
             value = fitting[0] if fitting else self._chosen(t, key, found)
             steps[at] = f, key, replace(value, is_internal=True) if type(value) is OpenRead and (own or read) else value
         if self.lists and any(type(given[at][2]) in _VAGUE and given[at][1] in self.lists for at in doubtful):
-            self.omitted = self.omitted or "predicates on lists are not judged"
+            self.omitted = self.omitted or "predicates on lists are not checked"
             return [new for new, old in zip(steps, given, strict=True) if type(old[2]) not in _VAGUE]
         return steps
 
@@ -185,7 +185,7 @@ class Expansion:
             return same(value, found)
         result = value is not None and meets(found.comparisons, value)
         if result is None:
-            self.omitted = self.omitted or f"a predicate is not judged on the value {show(value)[:80]}"
+            self.omitted = self.omitted or f"a predicate is not checked on the value {show(value)[:80]}"
         return result is not False if type(found) is _Matched else not result
 
     def _chosen(self, t: int, key: Value, found: Any) -> Any:
@@ -238,7 +238,7 @@ def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any
             yield step
         elif f == DELETE and value not in (None, False, True):
             raise OperationError(
-                f"operation {row}: a delete has the result {show(value)[:80]}: give true, false or null, and record "
+                f"operation {row}: a delete has the result {show(value)[:80]}: use true, false or null, and record "
                 "a value that it returned as a read before it",
                 row,
             )

@@ -49,8 +49,8 @@ VISIBILITY: Final = ("read-atomic", "strong-session-read-atomic", "causal")
 MEANINGS: Final[Mapping[str, str]] = {
     "read-uncommitted": "transactions never overwrite each other in a cycle, and every value read was written",
     "read-committed": "reads return only values that were committed",
-    "strong-session-read-committed": "read committed, in the order of each process",
-    "strong-read-committed": "read committed, in the order of real time",
+    "strong-session-read-committed": "read committed, respecting each process's order",
+    "strong-read-committed": "read committed, respecting real-time order",
     MONOTONIC: "after a transaction has seen one write of another transaction, its later reads see all of them",
     "read-atomic": "a transaction that sees one write of another transaction sees all of them",
     "strong-session-read-atomic": "read atomic, and a transaction sees the earlier ones of its process",
@@ -60,8 +60,8 @@ MEANINGS: Final[Mapping[str, str]] = {
     "strong-snapshot-isolation": "snapshot isolation, and a snapshot has all commits that returned before the call",
     REPEATABLE: "PL-2.99: serializable, except that phantoms are allowed",
     "serializable": "transactions appear to run one at a time, in any order",
-    "strong-session-serializable": "serializable, in the order of each process",
-    STRICT: "serializable, in the order of real time",
+    "strong-session-serializable": "serializable, respecting each process's order",
+    STRICT: "serializable, respecting real-time order",
 }
 """The promise of each level, in a line."""
 
@@ -75,8 +75,8 @@ ALIASES: Final = {
 """Other names."""
 
 _REPEATABLE: Final = (
-    "repeatable read means two things: say snapshot-isolation for that of PostgreSQL, and adya-repeatable-read for "
-    "PL-2.99, which is serializable but for phantoms"
+    "repeatable read is ambiguous: use snapshot-isolation for PostgreSQL's level, or adya-repeatable-read for "
+    "PL-2.99, which is serializable except for phantoms"
 )
 
 

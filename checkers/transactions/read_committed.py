@@ -58,12 +58,12 @@ class _ReadCommitted:
         finals, unanswered = last_reads(transactions)
         finals = settled(transactions, finals)
         wrong = disagreements(finals) or cycles(transactions, given, finals)
-        fine = f"{sum(each.outcome == 'ok' for each in transactions)} transactions read what was committed"
+        fine = f"{sum(each.outcome == 'ok' for each in transactions)} transactions read only committed values"
         unknown = found.levels[LEVEL].reason
         if not finals:
-            unknown = "no server was asked at the end, when all was written"
+            unknown = "the history has no final reads after the last write"
         if unanswered:
-            unknown = f"{', '.join(unanswered)} did not answer the last reads"
+            unknown = f"{', '.join(unanswered)} did not respond to the final reads"
         return verdict(self.name, wrong, fine, unknown=unknown)
 
 

@@ -78,7 +78,7 @@ class Scans:
                     return [("r", key, _EXCLUDED)]
         self.covered += len(keys)
         if self.phantoms and self.covered > MOST:
-            self.omitted = self.omitted or f"absent keys are not judged once scans have covered {MOST:,} keys"
+            self.omitted = self.omitted or f"absent keys are not checked once scans have covered {MOST:,} keys"
             return [("r", key, value) for key, value in found.items()]
         return [("r", key, found[key]) if key in found else (LEFT_OUT, key, absent) for key in keys] + others
 
@@ -100,7 +100,7 @@ class Scans:
             keys = [key for key, result in zip(keys, results, strict=True) if result]
             predicate = None if None in results else predicate
         if predicate is None and self.phantoms:
-            why = f"the predicate {show(text)[:80]} of operation {operation} is not judged, only the rows it returned"
+            why = f"the predicate {show(text)[:80]} of operation {operation} is not checked, only the rows it returned"
             self.omitted = self.omitted or why
         return _Range(low, high, predicate, dict.fromkeys(keys if predicate else ()))
 
@@ -119,7 +119,7 @@ class Scans:
         """The key of a row. An object of JSON has made a text of each number."""
         key = self.named.get(key, key) if isinstance(key, str) and key not in asked.keys else key_of(key)
         if not asked.has(key):
-            what = f"key {show(key)}, which is outside of its range (that ends before the upper bound)"
+            what = f"key {show(key)}, which is outside its range (the upper bound is exclusive)"
             raise AnswerError(f"operation {operation}: a scan returned {what}", operation)
         return key
 
@@ -128,7 +128,7 @@ def _rows(rows: Any, operation: int) -> dict[Value, Value]:
     rows = () if rows is None else rows
     if type(rows) is not tuple or not ({*map(type, rows)} <= {tuple} and {*map(len, rows)} <= {2}):
         raise AnswerError(
-            f"operation {operation}: a scan returns pairs of key and value, not {show(rows)[:80]}", operation
+            f"operation {operation}: a scan must return [key, value] pairs, not {show(rows)[:80]}", operation
         )
     return dict(rows)
 

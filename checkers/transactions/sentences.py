@@ -64,10 +64,10 @@ class Explanation:
         if self.anomaly.problem is not None:
             return self._problem()
         if self.anomaly.tangle:
-            return f"no order of {_listed([*self.names.values()])} explains what they have read"
+            return f"no order of {_listed([*self.names.values()])} explains their reads"
         count = len(self.anomaly.reasons)
         if count > FEW:
-            return f"{count:,} transactions come before each other in a cycle"
+            return f"{count:,} transactions form a dependency cycle"
         first, *others = [self.names[each.before] for each in self.anomaly.reasons]
         return f"{first} comes before {', which comes before '.join((*others, first))}"
 
@@ -88,7 +88,7 @@ class Explanation:
             yield from (f"  {line}" for line in (first, *more) if more)
         for t, reader in self.anomaly.seen:
             if t in self.names:
-                yield f"{self.names[t]} has no answer, but took effect because {self.names[reader]} read from it."
+                yield f"{self.names[t]} got no response, but took effect because {self.names[reader]} read from it."
         if (cases := self.anomaly.cases) > 1:
             yield f"Several writes would explain some reads. This is one of {cases} cases, and all violate the level."
 
@@ -165,13 +165,13 @@ class Explanation:
         if reason.kind == PROCESS:
             return f"{before} and {after} ran one after the other in one process"
         if reason.kind == REALTIME:
-            return f"{before} had returned when {after} was called"
+            return f"{before} completed before {after} was invoked"
         key, value, later = named(reason.key), _shown(reason.value), _shown(reason.later)
         verb = self._verb(reason.before if reason.kind == WR else reason.after, reason.key)
         if reason.kind == WR:
             wrote = self._write(reason.before, reason.key, reason.value)
             if is_left_out(self.given, reason.after, reason.key):
-                return f"{wrote}. A scan of {after} did not return {key}, which needs that write"
+                return f"{wrote}. A scan by {after} did not return {key}, so it saw that write"
             return f"{wrote}. {after} {'found it absent' if value == DELETION else 'read it'}"
         if reason.versions:
             value, later = (
@@ -180,7 +180,7 @@ class Explanation:
         if reason.kind == RW:
             wrote = f"{after} deleted {key}" if later == DELETION else f"{after} {verb} {later} to {key}"
             if is_left_out(self.given, reason.before, reason.key) and not reason.via:
-                return f"{wrote}. A scan of {before} did not return {key}"
+                return f"{wrote}. A scan by {before} did not return {key}"
             if reason.rivals:
                 return f"{wrote}. {before} {self._open_read(reason.before, reason.key)}"
             old = f"the initial value of {key}" if reason.value is None else f"the older value {value}"
@@ -221,19 +221,19 @@ class Explanation:
         if isinstance(anomaly.value, Impossible):
             return f"{reader} {anomaly.value.verb} {key} {anomaly.value.rest}"
         if anomaly.name == "PMP":
-            return f"a scan of {reader} did not return {key}, although another read of {reader} found it there"
+            return f"a scan by {reader} did not return {key}, although another read by {reader} found it there"
         if anomaly.problem == Problem.UNWRITTEN and anomaly.value == NULL:
-            return f"{reader} did not find {key}, which was there at first, and no write explains that"
+            return f"{reader} did not find {key}, which existed initially, and no write explains that"
         writer = self.names[anomaly.others[0]] if anomaly.others else ""
         everybody = _listed([*self.names.values()])
         return {
-            Problem.UNWRITTEN: f"{reader} read {value} in {key}, which nobody wrote there",
+            Problem.UNWRITTEN: f"{reader} read {value} in {key}, but that value was never written there",
             Problem.ABORTED: f"{reader} read {value} in {key}, which {writer} wrote, but {writer} was aborted",
             Problem.INTERMEDIATE: f"{reader} read {value} in {key}, which was not the last write of {writer} to it",
-            Problem.INCOMPATIBLE: f"{everybody} read {key} as two lists, of which neither begins with the other",
-            Problem.MISPLACED: f"{reader} appended to {key} in another order than {writer} read",
+            Problem.INCOMPATIBLE: f"{everybody} read {key} as two lists, neither of which is a prefix of the other",
+            Problem.MISPLACED: f"{reader} appended to {key} in a different order than {writer} read",
             Problem.DUPLICATE: f"{reader} read {value} twice in {key}, but it was appended once",
-            Problem.FUTURE: f"{reader} read {value} in {key} before it wrote it itself",
+            Problem.FUTURE: f"{reader} read {value} in {key} before writing that value itself",
             Problem.INTERNAL: f"{reader} read a value of {key} that contradicts its own earlier reads or writes",
         }[Problem(anomaly.problem or 0)]
 

@@ -258,7 +258,7 @@ class _Reader:
         steps = answer if known else given
         if not are_steps(steps):
             raise OperationError(
-                f'operation {row}: a transaction is a list of steps such as ["r", "x", null] and ["append", "x", 1], '
+                f'operation {row}: a transaction must be a list of steps like ["r", "x", null] and ["append", "x", 1], '
                 f"not {show(steps)[:80]}",
                 row,
             )

@@ -22,4 +22,6 @@ def rank(version: Value) -> tuple[int | Fraction, ...]:
     with suppress(ValueError):
         time = datetime.fromisoformat(str(version))
         return (Fraction(time.replace(tzinfo=time.tzinfo or UTC).timestamp()),)
-    raise HistoryError(f"the version {show(version)} has no order: give a number, an ISO 8601 time, or a list of these")
+    raise HistoryError(
+        f"the version {show(version)} cannot be ordered: use a number, an ISO 8601 time, or a list of these"
+    )

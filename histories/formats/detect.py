@@ -46,7 +46,7 @@ def records_in(
     if native and is_constant and not for_own_model and (plain := read_natively(data, format)):
         return plain
     if format == "jepsen-log" and not is_constant:
-        raise UsageError("--fields is for records with names: a log of Jepsen has none")
+        raise UsageError("--fields does not apply to a Jepsen log, which has no named fields")
     if format.startswith("jepsen"):
         from .jepsen import history, log
 
@@ -62,7 +62,7 @@ def records_in(
     first = [*islice(records, 1)]
     if format == "etcd" or any(map(etcd.is_request, first)):
         if not is_constant:
-            raise UsageError("--fields changes nothing in a report of etcd, whose fields are known: leave it out")
+            raise UsageError("--fields does not apply to an etcd report, whose fields are fixed: remove the option")
         return etcd.read(source)
     return Table(source, chain(first, records), format)
 
@@ -70,7 +70,7 @@ def records_in(
 def detect(path: str, data: bytes) -> str:
     """The name of the format that the beginning of the bytes shows. Raises `HistoryError` if it shows none."""
     if archives.is_workbook(data):
-        raise HistoryError("a workbook, which is not read: save the sheet with the history as CSV", path)
+        raise HistoryError("spreadsheet workbooks are not supported: save the history sheet as CSV", path)
     first, text, number = first_object(data), data.lstrip()[:SIZE].decode(errors="replace"), first_line(data)[0]
     if "format" in first and (first["format"] == "splitbrain" or first.keys() <= {"format", "version"}):
         return "splitbrain"
@@ -80,7 +80,9 @@ def detect(path: str, data: bytes) -> str:
         return "events" if "t" in first else "elle"
     if is_edn(data):
         if ":valid?" in text and not re.search(r":type[\s,]+:invoke.*\n\s*[#{]", text):
-            raise HistoryError("results of Jepsen are in none of the known formats: name its history.edn", path, number)
+            raise HistoryError(
+                "this is a Jepsen results file, not a history: check its history.edn instead", path, number
+            )
         return "jepsen"
     from .jepsen.log import LINE
     from .notations.records import Records, beginning, fields_of
@@ -96,13 +98,13 @@ def detect(path: str, data: bytes) -> str:
         if source.torn:
             raise source.torn
     if "\0" in (text.strip("\0")[:100] if len(fields) > 2 else text):  # an archive may have records inside
-        why = "this is no text: save the history as JSON Lines or CSV"
+        why = "not a text file: save the history as JSON Lines or CSV"
     elif text[0] not in "{[" and any(map(str.isdecimal, fields)):
-        why = "the table has no header: put one above it, as in client,op,key,value,start,end"
+        why = "the table has no header: add one, as in client,op,key,value,start,end"
     elif len(fields) > 2 or any(isinstance(each, dict) for each in first.values()):
         return "records"
     else:
-        why = f"the line is in none of the known formats: write a line for each operation, as in {_EXAMPLE}"
+        why = f"unrecognized history format: write one line per operation, as in {_EXAMPLE}"
     raise HistoryError(why, path, number)
 
 

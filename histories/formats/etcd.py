@@ -32,7 +32,7 @@ Step: TypeAlias = list[Any]
 REVISION: Final = "the revision"
 """The name of the register for the store's revision."""
 
-NOT_JUDGED: Final = "requests of etcd: versions, conditions that did not hold and reads of the past are not judged"
+NOT_JUDGED: Final = "etcd requests: versions, failed conditions and historical reads are not checked"
 
 HASHED: Final = 20
 """From how many bytes on only the hash of a value is kept; of what a transaction writes the value is."""
@@ -56,7 +56,7 @@ class _Request:
 
     def __init__(self, records: Records, record: Record) -> None:
         if not is_request(record):
-            raise records.blame("no request of etcd, as those before it are")
+            raise records.blame("expected an etcd request, like the preceding records")
         self.record, self.line, self.given = record, records.number, record["Input"]
         txn = self.given["Txn"] or {}
         self.conditions = txn.get("Conditions") or []
@@ -109,8 +109,8 @@ class Transactions:
             for each in {*requests} - {*known}
         )
         if (missing := latest - 1 - len(self.revisions) - unknown) > 0:
-            advice = "check the folder with the files of all of them, client-0, client-1, …"
-            why = f"{missing} of the revisions 2 to {latest} were made by others than these clients: {advice}"
+            advice = "check the directory that contains all clients (client-0, client-1, …)"
+            why = f"{missing} of the revisions 2 to {latest} were made by other clients: {advice}"
             raise HistoryError(why, records.path)
 
     def __iter__(self) -> Iterator[Record]:
@@ -118,7 +118,7 @@ class Transactions:
         for each in self.requests:
             self.records.number = each.line
             if each.fate == "info" and _writes(each.otherwise):
-                raise self.records.blame("nobody knows which of its writes were done: leave this transaction out")
+                raise self.records.blame("cannot determine which writes of this transaction were applied: remove it")
             if each.fate != "fail" and (steps := [step for step in self._steps(each) if step[1] not in self.leased]):
                 yield {
                     "client": each.record["ClientId"],

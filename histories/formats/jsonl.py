@@ -84,7 +84,9 @@ def read(path: str, data: bytes) -> History:
     if header.format != "splitbrain":
         raise source.blame(f"the format is {header.format!r}, not 'splitbrain'")
     if header.version not in VERSIONS:
-        raise source.blame(f"version {header.version} of the format, but the newest known is {VERSIONS[-1]}: upgrade")
+        raise source.blame(
+            f"format version {header.version} is not supported (newest: {VERSIONS[-1]}): upgrade Splitbrain"
+        )
     if plain := read_ours(data, end):
         with suppress(*UNDECODABLE):
             nemesis = [NemesisEvent(**asdict(msgspec.json.decode(each, type=_Nemesis))) for each in plain[1]]
@@ -143,6 +145,6 @@ def to_line(event: Event) -> bytes:
     try:
         return _encode(line) + b"\n"
     except UnicodeEncodeError:
-        raise HistoryError("a string holds half of a surrogate pair, which is not text: replace it") from None
+        raise HistoryError("a string contains an unpaired Unicode surrogate: replace it") from None
     except ValueError:
         raise HistoryError("an integer has more than 4300 digits: use a string") from None

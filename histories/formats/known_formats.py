@@ -225,7 +225,7 @@ def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, Reading] 
 def _tidy(columns: Columns, after_unknown: Sequence[int]) -> Columns:
     """The columns with texts for all nodes and errors, and with valid keys. Raises `HistoryError` if not plain."""
     if not len(columns) or 0 in distinct(columns.f) or (after_unknown[0] and any(map(is_of_lock, columns.functions))):
-        raise HistoryError("native code knows no operations without names, and no holders of locks")
+        raise HistoryError("the native reader does not support unnamed operations or lock holders")
     if plain.has_texts(columns) and all(type(columns.values[key]) in (int, str) for key in distinct(columns.key) - {0}):
         return columns
     from .notations.forms import key_of, text_of

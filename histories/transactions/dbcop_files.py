@@ -46,7 +46,7 @@ def read_json(path: str, data: bytes) -> History:
     try:
         found = msgspec.json.decode(data, type=_File | list[list[_Transaction]])
     except msgspec.DecodeError as error:
-        raise HistoryError(f"this is not a history of dbcop, although it begins like one: {error}", path) from None
+        raise HistoryError(f"malformed dbcop history: {error}", path) from None
     return history_of(
         (
             number,
@@ -85,7 +85,7 @@ def read_binary(path: str) -> History:
     except OSError as error:
         raise HistoryError(f"cannot be read: {error.strerror}", path) from None
     except (struct.error, OverflowError):
-        raise HistoryError("the file is cut off, or is not a history of dbcop: copy it again", path) from None
+        raise HistoryError("the file is truncated or is not a dbcop history: copy it again", path) from None
 
 
 def _binary(data: bytes) -> Iterator[Listed]:

@@ -76,12 +76,12 @@ def envelopes_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, h
             return to_value(msgspec.json.decode(text)) if text else None
         form, *more = edn.read("", 1, text.decode()) or (None,)
         if more:
-            raise HistoryError("several values stand in the place of one")
+            raise HistoryError("expected one value, found several")
         return to_value(value_of(form))
 
     named = [value(texts, number) for number in range(1, len(texts) // 2)]
     if notation == "ours" and not all(type(each) is str for each in named):
-        raise HistoryError("errors and nodes are texts")
+        raise HistoryError("errors and nodes must be strings")
     lines = [data[begin:end] for begin, end in zip(others[::2], others[1::2], strict=True)]
 
     return Envelopes(
@@ -102,7 +102,7 @@ def _nemesis(notation: str, lines: Sequence[bytes]) -> tuple[NemesisEvent, ...]:
     header = [b'{"format":"splitbrain","version":1}'] if notation == "ours" else []
     found = read("", b"\n".join((*header, *lines, b"")), FORMATS[notation], {})
     if found.warnings or len(found):
-        raise HistoryError("a line of the nemesis is damaged")
+        raise HistoryError("malformed nemesis event")
     return found.nemesis
 
 

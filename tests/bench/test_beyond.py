@@ -54,7 +54,7 @@ def test_in_the_report_beside_the_lints() -> None:
     main.run(["check", "stale.jsonl", "--report", "report.html"])
     page = Path("report.html").read_text()
     assert "not linearizable, but sequentially consistent" in page
-    assert "leaves the outcome open" in page
+    assert "an indeterminate error" in page
 
 
 @pytest.mark.slow

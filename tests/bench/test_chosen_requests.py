@@ -75,7 +75,7 @@ def test_values_are_those_of_histories() -> None:
         (Request("read", at=SECOND), "request 0 is scheduled at 1 s, but faults end at 1 s: increase `time`"),
         (Request("read", at=-1), "request 0: at is -1: expected an integer or None"),
         (Request("read", at=0.5), "request 0: at is 0.5: expected a duration with a unit"),  # type: ignore[arg-type]
-        (Request("read", key=0.5), "request 0: 0.5 is a key: use null, integers, strings or lists of those"),
+        (Request("read", key=0.5), "request 0: 0.5 is not a valid key: use null, integers, strings or lists of those"),
         (Request(""), "request 0: f is '': expected an operation name"),
         ({"g": "read"}, "request 0: got an unexpected keyword argument 'g'"),
         ("read", "requests must be a list of splitbrain.Request"),

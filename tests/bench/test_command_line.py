@@ -102,7 +102,7 @@ def test_1_for_a_planted_bug_and_the_command_shows_it_again(capsys: pytest.Captu
 
 def test_1_for_an_answer_that_is_none(capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("parrot") == 1
-    assert "the output of a cas is true or false, not (" in capsys.readouterr().out
+    assert "the output of a cas must be true or false, not (" in capsys.readouterr().out
 
 
 def test_1_for_a_broken_invariant(capsys: pytest.CaptureFixture[str]) -> None:
@@ -376,7 +376,7 @@ def test_a_system_that_fails_to_start_now_and_then_ends_no_series(capsys: pytest
     ("attribute", "message"),
     [
         ("exits", "the code of the system called sys.exit (faulty_systems.py:"),
-        ("half_a_character", "client c0 answered ping of operation 0: a string holds half of a surrogate pair"),
+        ("half_a_character", "client c0 answered ping of operation 0: a string contains an unpaired Unicode surrogate"),
         ("numbers_errors", "the error is a int: pass a string"),
     ],
 )

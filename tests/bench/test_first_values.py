@@ -89,11 +89,11 @@ def test_transactions_that_read_an_unwritten_zero_get_a_question(capsys: pytest.
 @pytest.mark.parametrize(
     ("operations", "options", "words"),
     [
-        (REGISTER, ["--initial", "five"], "give a value in JSON"),
-        (REGISTER, ["--initial", "5", "--model", "register:4"], "give them only once"),
-        (SET, ["--initial", "1", "--model", "set"], "the list of its elements"),
-        (COUNTER, ["--initial", "[1]", "--model", "counter-bounds"], "is an integer"),
-        ([("generate", None, None, 1)], ["--initial", "1"], "takes no first values"),
+        (REGISTER, ["--initial", "five"], "expected a JSON value"),
+        (REGISTER, ["--initial", "5", "--model", "register:4"], "specify them only once"),
+        (SET, ["--initial", "1", "--model", "set"], "must be a list of elements"),
+        (COUNTER, ["--initial", "[1]", "--model", "counter-bounds"], "must be an integer"),
+        ([("generate", None, None, 1)], ["--initial", "1"], "does not accept initial values"),
     ],
 )
 def test_first_values_that_cannot_count_are_refused(operations, options, words, capsys) -> None:

@@ -118,7 +118,7 @@ def test_an_error_of_a_model_has_its_line_too():
         {"client": 0, "op": "add", "in": n, "call": 2 * at, "return": 2 * at + 1} for at, n in enumerate((1, "x"))
     ]
     Path("h.jsonl").write_text("".join(json.dumps(each) + "\n" for each in records))
-    with pytest.raises(HistoryError, match="the input of add is an integer") as raised:
+    with pytest.raises(HistoryError, match="the input of add must be an integer") as raised:
         splitbrain.check("h.jsonl", "counter")
     assert raised.value.line == 2
 
@@ -176,7 +176,7 @@ def test_in_a_run_a_malformed_answer_is_invalid_and_other_operations_are_named()
     assert verdict([("add", 1, None), ("read", None, 7)]).validity == "invalid"
     passed = verdict(SYNCED)
     assert (passed.validity, passed.judged) == ("valid", 2)
-    assert "no checker judges the operation sync" in passed.reason
+    assert "no checker covers the operation sync" in passed.reason
 
 
 class Own:

@@ -76,7 +76,7 @@ def test_what_somebody_else_put_there_counts(store: Path, capsys: pytest.Capture
 def test_results_are_no_history(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
     code, _, err = check(store / "latest" / "results.edn", capsys)
     assert code == 254
-    assert "in none of the known formats" in err
+    assert "file, not a history" in err
 
 
 @pytest.mark.parametrize("kind", ["zip", "tar", "gztar", "xztar"])

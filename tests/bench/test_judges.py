@@ -116,7 +116,7 @@ def test_a_violation_is_not_explained_away(capsys: pytest.CaptureFixture[str]) -
 def test_operations_by_other_names(capsys: pytest.CaptureFixture[str]) -> None:
     path = paired((0, "store", 1, 1), (0, "swap-if", (1, 2), (1, 2)), (1, "load", None, 2))
     assert check(path) == 2
-    assert "no model has the operations read, swap-if, write" in capsys.readouterr().out
+    assert "no model supports the operations read, swap-if, write" in capsys.readouterr().out
     assert check(path, "--f", "store=write,load=read", "--f", "swap-if=cas") == 0
     assert check(path, "--f", "store") == 254
     assert "as in put=write" in capsys.readouterr().err

@@ -126,7 +126,7 @@ def test_one_answer_of_another_type_may_be_a_fault(tmp_path: Path, capsys: pytes
     file.write_text(paired([(0, "write", 2, None), (0, "read", None, "2")]))
     assert run(["check", str(file)]) == 2
     assert run(["check", str(file), "--answers", "<all>=value"]) == 1
-    assert 'but 2 was written: "2" is a value of another type' in capsys.readouterr().out
+    assert 'but 2 was written: "2" has a different type' in capsys.readouterr().out
 
 
 def test_counters_answer_texts_as_redis_does(tmp_path: Path) -> None:
@@ -148,4 +148,4 @@ def test_a_key_that_is_a_number_here_and_a_text_there(tmp_path: Path) -> None:
         )
         file.write_text("\n".join(lines))
         assert run(["check", str(file)]) == code
-        assert load(file).warnings == ('keys are numbers here and texts there: "1" was taken for 1',)
+        assert load(file).warnings == ('keys mix numbers and strings: "1" was interpreted as 1',)

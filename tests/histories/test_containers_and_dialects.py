@@ -107,7 +107,7 @@ def test_owners_of_locks_on_several_hosts(tmp_path: Path, capsys: pytest.Capture
 
 def test_documents_in_which_there_is_no_history(tmp_path: Path) -> None:
     file = tmp_path / "trace.json"
-    for document, why in (({"spans": {"a": [1]}}, "write a line"), ({"x": STORE, "y": STORE}, "several lists")):
+    for document, why in (({"spans": {"a": [1]}}, "write one line"), ({"x": STORE, "y": STORE}, "several lists")):
         file.write_text(json.dumps(document, indent=1))
         with pytest.raises(splitbrain.HistoryError, match=why) as error:
             splitbrain.load(file)
@@ -125,7 +125,7 @@ def test_dialects(name: str, tmp_path: Path) -> None:
 
 def test_zeros_at_the_end(tmp_path: Path) -> None:
     (tmp_path / "history").write_text(lines(*STORE) + "\n" + "\0" * 100)
-    with pytest.raises(splitbrain.HistoryError, match=":4: not JSON: zeros, as a power cut leaves them"):
+    with pytest.raises(splitbrain.HistoryError, match=":4: not JSON: NUL bytes, possibly left by a power failure"):
         splitbrain.load(tmp_path / "history")
 
 

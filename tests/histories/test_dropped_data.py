@@ -85,7 +85,7 @@ def test_a_field_that_only_writes_have_is_a_question(notation, name, check):
 )
 def test_other_conditions(text, check):
     code, said = check(records(text))
-    assert (code, "a condition of writes" in said) == (2, True)
+    assert (code, "a write condition" in said) == (2, True)
 
 
 def test_a_condition_is_not_taken_for_the_written_value(check):
@@ -105,7 +105,7 @@ LOST_UPDATE = "client,op,key,value,{} 1,write,x,5,{} 2,read,x,5,{} 3,read,x,5,{}
 def test_a_field_that_groups_the_operations_of_a_client_is_a_question(notation, cells, check):
     text = notation(records(LOST_UPDATE.format(*cells.split())))
     code, said = check(text)
-    assert (code, "the id of a transaction" in said) == (2, True)
+    assert (code, "a transaction id" in said) == (2, True)
     assert check(text, f"--fields none={cells.split()[0]}")[0] == 0
     assert check(text, f"--fields txn={cells.split()[0]}")[0] == 1
 
@@ -118,7 +118,7 @@ def test_ids_constants_hosts_and_phases_group_nothing(cells, check):
 @pytest.mark.parametrize("notation", NOTATIONS)
 def test_a_known_name_does_not_hide_groups(notation, check):
     text = "client,op,key,value,trace 1,read,x,-,a 1,write,x,1,a 2,read,x,1,b 1,read,x,1,c 1,write,x,2,c 2,write,x,3,b"
-    assert "the id of a transaction" in check(notation(records(text)))[1]
+    assert "a transaction id" in check(notation(records(text)))[1]
 
 
 def test_a_doubt_is_in_the_json_and_in_python(check, tmp_path):
@@ -127,7 +127,7 @@ def test_a_doubt_is_in_the_json_and_in_python(check, tmp_path):
         ("valid", "--fields none=job", False),
         ("unknown", "", True),
     ]
-    assert "if it is the id of a transaction" in splitbrain.load(tmp_path / "h").warnings[0]
+    assert "if it is a transaction id" in splitbrain.load(tmp_path / "h").warnings[0]
     assert splitbrain.check(tmp_path / "h").validity == "unknown"
 
 
@@ -207,11 +207,11 @@ PLAIN = records("client,op,value,zork 0,write,1,5 1,read,1,6")
 )
 def test_an_option_that_changes_nothing_is_an_error(option, check):
     code, said = check(PLAIN, option)
-    assert (code, f"{option} changes nothing" in said, said.count("\n")) == (254, True, 1)
+    assert (code, f"{option} has no effect" in said, said.count("\n")) == (254, True, 1)
 
 
 def test_the_same_from_python():
-    with pytest.raises(splitbrain.UsageError, match="changes nothing"):
+    with pytest.raises(splitbrain.UsageError, match="has no effect"):
         splitbrain.History.from_records(PLAIN, answers="Zork=fail")
 
 

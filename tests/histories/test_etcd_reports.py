@@ -143,7 +143,7 @@ def test_what_a_right_store_answers_is_valid(seed: int, tmp_path: Path) -> None:
 
 
 def test_what_is_not_judged_is_said(tmp_path: Path) -> None:
-    assert any("are not judged" in warning for warning in load(recorded(0).save(tmp_path / "report")).warnings)
+    assert any("are not checked" in warning for warning in load(recorded(0).save(tmp_path / "report")).warnings)
 
 
 def test_a_stale_read_and_a_revision_that_goes_back(tmp_path: Path) -> None:
@@ -176,7 +176,7 @@ def test_what_one_client_did_is_not_judged_alone(tmp_path: Path, capsys: pytest.
     store.record(1, 1, 3, 4, store.range("a"))
     report = store.save(tmp_path / "report")
     assert run(["check", str(report / "client-1" / "operations.json")]) == 254
-    assert "check the folder with the files of all of them" in capsys.readouterr().err
+    assert "check the directory that contains all clients" in capsys.readouterr().err
     with ZipFile(tmp_path / "report.zip", "w") as archive:
         for file in report.rglob("*.json"):
             archive.write(file, file.relative_to(tmp_path))

@@ -141,7 +141,7 @@ def test_naming_the_client_leaves_the_other_fields_as_they_were(tmp_path: Path) 
 
 def test_errors_in_yaml(tmp_path: Path) -> None:
     (tmp_path / "h").write_text("- op: write\n  value: 1\n  start: 1\n  end: 2\n- op: read\n  start: 5\n  end: 4\n")
-    with pytest.raises(HistoryError, match="h:5: it ended at 4, before it began at 5"):
+    with pytest.raises(HistoryError, match="h:5: the operation ended at 4, before it began at 5"):
         load(tmp_path / "h")
     (tmp_path / "h").write_text("- op: write\n  value: [1\n  start: 1\n")
     with pytest.raises(HistoryError, match="not YAML"):

@@ -43,7 +43,7 @@ Then:
     assert check(text).validity == "unknown"
     reason = "  - However, T2 < T1, because T2 completed at index 5, just before the invocation of T1, at index 7: a"
     assert check(text + reason).validity == "invalid"
-    with pytest.raises(splitbrain.HistoryError, match="one index"):
+    with pytest.raises(splitbrain.HistoryError, match="the same index"):
         check(text + text.replace("1 4", "1 5"))
 
 
@@ -69,7 +69,7 @@ def test_an_excerpt_whose_cycle_is_not_found_does_not_pass(check, tmp_path):
 
 @pytest.mark.parametrize("shortened", ["[... 7 8]", "[7 … 8]", "[7 8 ..]", "[7...8]", "..."])
 def test_a_shortened_value_is_refused(check, shortened):
-    with pytest.raises(splitbrain.HistoryError, match=r":4: .* was left out"):
+    with pytest.raises(splitbrain.HistoryError, match=r":4: .* marks omitted data"):
         check(SKEW.replace("[7 8]", shortened))
 
 
@@ -81,7 +81,7 @@ STALE = """{:process 0, :type :invoke, :f :write, :value 1} ; a comment with a b
 
 @pytest.mark.parametrize("form", ["(def h [... %s])", "(def h [%s\n ...])", "```\n%s\n...\n```"])
 def test_a_shortened_list_of_operations_is_refused(check, form):
-    with pytest.raises(splitbrain.HistoryError, match="was left out"):
+    with pytest.raises(splitbrain.HistoryError, match="marks omitted data"):
         check(form % STALE)
     assert (
         check(f"(def h [{STALE} ; and so on...\n]) (is ...)".replace(":value 1}", ':value "..."}')).validity
@@ -153,5 +153,5 @@ def test_pages_of_porcupine(check, old):
 def test_other_pages_are_refused(check):
     with pytest.raises(splitbrain.HistoryError, match="operations themselves"):
         check(page(["{0 k a} -> {}"]))
-    with pytest.raises(splitbrain.HistoryError, match="without the operations"):
+    with pytest.raises(splitbrain.HistoryError, match="not a Porcupine visualization"):
         check("<html><body>results</body></html>")

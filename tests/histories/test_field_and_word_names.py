@@ -98,12 +98,12 @@ def test_comments_above_json(comment: str, tmp_path: Path) -> None:
 def test_what_the_system_chose_to_write_is_not_judged(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     done: list[Done] = [(0, "add", None, [1, 10]), (1, "add", None, [2, 20]), (1, "read", None, [[1, 10], [2, 20]])]
     assert code_of(tmp_path, events(done)) == 2
-    assert "nobody says what to add: the system chose it" in capsys.readouterr().out
+    assert "add has no input" in capsys.readouterr().out
 
 
 def test_numbered_operations_are_asked_for(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert code_of(tmp_path, events([(0, "1", 5, None), (0, "0", None, 5)])) == 2
-    assert "say what they do, as in --f 0=get --f 1=put" in capsys.readouterr().out
+    assert "map them to known ones, as in --f 0=get --f 1=put" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("field", ["result", "response", "ack", "status", "error"])
@@ -202,7 +202,7 @@ def test_an_open_quotation_mark_does_not_swallow_rows(
 ) -> None:
     rows = ["client,op,value,start,end,note", "0,write,1,1,2,", f"0,write,2,3,4,{second}", '1,read,1,5,6,"c"']
     assert code_of(tmp_path, "\n".join(rows)) == code
-    assert code == 1 or "history:3: no table" in capsys.readouterr().err
+    assert code == 1 or "history:3: malformed table" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("last", [2, 1])

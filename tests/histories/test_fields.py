@@ -55,9 +55,11 @@ def test_the_user_has_the_last_word() -> None:
     record = {"worker": 1, "args": {"value": 3, "other": 4}, "status": "ok", "op": "write"}
     [found] = read(record, said="process=args.other, input=args.value,outcome=status")
     assert (found.process, found.input, found.outcome) == (4, 3, "ok")
-    with pytest.raises(HistoryError, match=r"--fields input=arg: no record has that field; there are .* args\.value"):
+    with pytest.raises(
+        HistoryError, match=r"--fields input=arg: no record has that field; available fields: .* args\.value"
+    ):
         read(record, said="input=arg")
-    with pytest.raises(UsageError, match="'colour=red' does not say what a field means"):
+    with pytest.raises(UsageError, match="invalid field mapping 'colour=red'"):
         read(record, said="colour=red")
 
 
@@ -154,5 +156,5 @@ def test_an_empty_start_is_named_with_its_line(tmp_path):
 def test_lines_without_times_are_enough_for_a_level_that_uses_none(tmp_path):
     (tmp_path / "h.csv").write_text("client,op,key,value\n1,PUTOBJECT,x,5\n2,GETOBJECT,x,5\n2,GETOBJECT,x,\n")
     assert check(tmp_path / "h.csv", level="causal").validity == "invalid"
-    with pytest.raises(HistoryError, match="no field says when"):
+    with pytest.raises(HistoryError, match="cannot find a field for the start and end times"):
         check(tmp_path / "h.csv")

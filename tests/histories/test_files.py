@@ -62,7 +62,7 @@ def test_pipes_and_standard_input(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 def test_what_cannot_be_read(tmp_path: Path) -> None:
     path = tmp_path / "text.gz"
     path.write_bytes(gzip.compress(os.urandom(99))[:50])
-    for wrong, why in ((path, "has no end"), (tmp_path, "a directory"), (tmp_path / "no", "no such file")):
+    for wrong, why in ((path, "is truncated"), (tmp_path, "a directory"), (tmp_path / "no", "no such file")):
         with pytest.raises(HistoryError, match=why):
             read(wrong)
 

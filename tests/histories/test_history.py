@@ -115,12 +115,12 @@ def test_events_give_the_history_back() -> None:
         (
             [invoke(0, 3), invoke(1, 3)],
             "process 3 invokes operation 1 while its operation 0 is open: "
-            "its thread must go on under a fresh process number",
+            "the client must continue with a new process number",
         ),
         (
             [invoke(0, 3), complete(0, 3, outcome="info"), invoke(1, 3)],
             "process 3 invokes operation 1 after its operation 0 ended info: "
-            "its thread must go on under a fresh process number",
+            "the client must continue with a new process number",
         ),
         (
             [invoke(0, input={"a": 1})],
@@ -130,11 +130,11 @@ def test_events_give_the_history_back() -> None:
             [invoke(0), complete(0, output=[b"x"])],
             "a value is of type bytes: use null, booleans, numbers, strings and lists of those",
         ),
-        ([invoke(0), complete(0, output=float("nan"))], "nan is not a value: use null, or a string"),
-        ([invoke(0), complete(0, output=(1, float("-inf")))], "-inf is not a value: use null, or a string"),
-        ([invoke(0, key=True)], "True is a key: use null, integers, strings or lists of those"),
-        ([invoke(0, key=["a", 1.0])], "1.0 is a key: use null, integers, strings or lists of those"),
-        (["invoke"], "str is not an event of a history"),
+        ([invoke(0), complete(0, output=float("nan"))], "nan is not a valid value: use null, or a string"),
+        ([invoke(0), complete(0, output=(1, float("-inf")))], "-inf is not a valid value: use null, or a string"),
+        ([invoke(0, key=True)], "True is not a valid key: use null, integers, strings or lists of those"),
+        ([invoke(0, key=["a", 1.0])], "1.0 is not a valid key: use null, integers, strings or lists of those"),
+        (["invoke"], "str is not a history event"),
     ],
 )
 def test_events_that_one_recorder_cannot_have_recorded(events: list[Event], reason: str) -> None:

@@ -139,7 +139,9 @@ def test_a_process_that_goes_on_gets_a_fresh_number(notation: Notation, loaded: 
     assert [(op.process, op.outcome) for op in history] == [(0, "info"), (1, "info"), (2, "ok"), (2, "ok")]
     assert history.operations[1].return_ is None
     (warning,) = history.warnings
-    assert warning.startswith("operations invoked after one of unknown outcome went onto fresh processes: 2, the first")
+    assert warning.startswith(
+        "operations invoked after one of unknown outcome were assigned to new processes: 2, the first"
+    )
 
 
 @each_notation
@@ -259,7 +261,7 @@ def test_a_torn_end_is_left_out(loaded: Loaded) -> None:
     for text in (whole[:-5], "[" + whole[:-5]):
         history = loaded(text)
         assert [op.outcome for op in history] == ["info"]
-        assert history.warnings == ("the file is torn on line 2, its end was left out: cut off: } is missing",)
+        assert history.warnings == ("the file is truncated at line 2, and the rest was ignored: cut off: } is missing",)
     assert len(loaded("[" + whole).warnings) == 1
     for end in range(whole.index("\n") + 2, len(whole) - 1):  # also inside a keyword or a number
         assert [op.outcome for op in loaded(whole[:end])] == ["info"]
@@ -269,14 +271,14 @@ def test_the_end_of_a_log(loaded: Loaded) -> None:
     log = as_log((0, "invoke", "read", None), (0, "ok", "read", 15))
     history = loaded(log.rstrip("\n"))
     assert [op.output for op in history] == [15]
-    assert history.warnings == ("line 2, the last, has no end: its value may have been cut off",)
+    assert history.warnings == ("line 2, the last, has no newline: its value may be truncated",)
     assert loaded(log.replace("15", "[15]").rstrip("\n")).warnings == ()
     for torn in ("15\n", "\t15\n", "\t:read\t15\n", "ok\t:read\t15\n"):
         history = loaded(log.removesuffix(torn))
         assert [op.outcome for op in history] == ["info"]
         assert len(history.warnings) == 1
     history = loaded(log.replace("15\n", "[15"))
-    assert history.warnings == ("line 2, the last, is torn and was left out",)
+    assert history.warnings == ("line 2, the last, is truncated and was ignored",)
 
 
 def test_processes_with_names(loaded: Loaded) -> None:
@@ -303,7 +305,7 @@ def test_what_clients_threw(loaded: Loaded) -> None:
         ((1, 2), "(not] EDN"),
         ("a b", "clojure.lang.ExceptionInfo: throw+: {:type :closed}"),
     ]
-    assert history.warnings == ("lines that are no operations were left out: 2, the first is 3",)
+    assert history.warnings == ("lines that are not operations were ignored: 2, the first is 3",)
 
 
 def test_a_long_first_operation(loaded: Loaded) -> None:
@@ -320,7 +322,7 @@ def test_other_lines_in_a_log(loaded: Loaded) -> None:
         "WARN: 3 :fail\n"
     )
     assert [(op.process, op.outcome, op.error) for op in history] == [(3, "fail", '["no-leader" 1]')]
-    assert history.warnings == ("lines that are no operations were left out: 2, the first is 1",)
+    assert history.warnings == ("lines that are not operations were ignored: 2, the first is 1",)
 
 
 GOOD = "{:process 0, :type :invoke, :f :read}\n"
@@ -330,11 +332,14 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        (GOOD + "[1 2]", ":2: an operation is no map"),
-        (GOOD + "{:type :ok}", ":2: an operation without `process`"),
+        (GOOD + "[1 2]", ":2: an operation must be a map"),
+        (GOOD + "{:type :ok}", ":2: the operation has no `process`"),
         (GOOD + "{:type :ok, :process 1.5}", ":2: ok of process 1.5, which has no operation open"),
         (GOOD + "{:type :ok, :process 0, :f 5}", ":2: ok of process 0 for 5 on None, but it invoked read"),
-        (GOOD + "{:type :ok, :process 0, :time 99999999999999999999}", ":2: the time 99999999999999999999 has more"),
+        (
+            GOOD + "{:type :ok, :process 0, :time 99999999999999999999}",
+            ":2: the time 99999999999999999999 does not fit",
+        ),
         (GOOD + "\n{:type :ok, :process 1}", ":3: ok of process 1, which has no operation open"),
         (GOOD + "{:type :invoke, :process 1}", ":2: an invocation without field `f`"),
         (
@@ -345,25 +350,28 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
             GOOD + "{:type :invoke, :process 1, :f :cas, :value 1}",
             ":2: the input of cas is 1: it must be the list [expected, new]",
         ),
-        (GOOD + "{:type :ok, :process 0, :value ##NaN}", ":2: nan is not a value: use null, or a string"),
+        (GOOD + "{:type :ok, :process 0, :value ##NaN}", ":2: nan is not a valid value: use null, or a string"),
         (
             GOOD + "{:type :ok, :process 0, :value " + "[" * 150 + "]" * 150 + "}",
             ":2: a value is nested deeper than 100: use a flatter one",
         ),
-        (GOOD + "{:type :info, :process :nemesis :what 1}", ":2: what the nemesis did makes no sense: "),
-        (GOOD + "}", ":2: not EDN: } closes nothing"),
+        (GOOD + "{:type :info, :process :nemesis :what 1}", ":2: invalid nemesis event: "),
+        (GOOD + "}", ":2: not EDN: unmatched }"),
         (GOOD.replace("}", "") + GOOD * 3, ":5: cut off: } is missing, in the form that begins on line 1"),
         (
             GOOD + GOOD.replace("}", ' "}') + GOOD * 3,
-            ':2: cut off: the string "}\\n{:process 0, :type :invoke,… has no end, or an unknown escape',
+            ':2: cut off: the string "}\\n{:process 0, :type :invoke,… is unterminated or has an unknown escape',
         ),
-        ("; c\n[#a.B {:type :ok :f 5/}", ":2: not EDN: 5/ is no number"),
-        (GOOD_LOG + "1\t:ok\tread\tnil\n", ":2: an operation is `process :type :f value`"),
+        ("; c\n[#a.B {:type :ok :f 5/}", ":2: not EDN: 5/ is not a number"),
+        (GOOD_LOG + "1\t:ok\tread\tnil\n", ":2: an operation must have the form `process :type :f value`"),
         (GOOD_LOG + "1\t:ok\t:read\t[\n", ":2: cut off: ] is missing"),
         (GOOD_LOG + "1\t:ok\t:read\t1]\n1\t:ok\t:read\t2\n", ":3: ok of process 1, which has no operation open"),
-        (GOOD_LOG + "12345678901234567890\t:ok\t:read\t1\n", ":2: an operation is `process :type :f value`"),
-        ('[{"type":"invoke","process":0,"f":"read"},\n\n{"type":"ok"}]', ":3: an operation without `process`"),
-        ('[{"type":"invoke","process":0,"f":"read"},\n5]', ":2: 5 is no object with fields"),
+        (
+            GOOD_LOG + "12345678901234567890\t:ok\t:read\t1\n",
+            ":2: an operation must have the form `process :type :f value`",
+        ),
+        ('[{"type":"invoke","process":0,"f":"read"},\n\n{"type":"ok"}]', ":3: the operation has no `process`"),
+        ('[{"type":"invoke","process":0,"f":"read"},\n5]', ":2: 5 is not an object with fields"),
         (
             '[{"type":"invoke","process":0,"f":"read"},\n{]',
             ":2: not JSON: Expecting property name enclosed in double quotes",
@@ -384,14 +392,14 @@ def test_line_and_reason(text: str, message: str, tmp_path: Path) -> None:
 
 
 def test_maps_that_jepsen_does_not_write_are_read_like_other_records(loaded: Loaded) -> None:
-    assert loaded(GOOD + "{:process 0}").warnings == ("lines that are no operations were left out: 1, the first is 2",)
+    assert loaded(GOOD + "{:process 0}").warnings == ("lines that are not operations were ignored: 1, the first is 2",)
     assert [(op.outcome, op.output) for op in loaded(GOOD + "{:type :done, :process 0, :value 3}")] == [("ok", 3)]
     seconds = "{:process 0, :type :invoke, :f :read, :time 0.5} {:process 0, :type :ok, :f :read, :time 1.5}"
     assert loaded(seconds).span == (500_000_000, 1_500_000_000)
 
 
 def test_a_log_without_operations() -> None:
-    with pytest.raises(HistoryError, match="h: no line is an operation"):
+    with pytest.raises(HistoryError, match="h: found no operations of the form"):
         jepsen_log.read("h", b"INFO  jepsen.core - starting\n")
 
 
@@ -447,11 +455,11 @@ def test_what_knossos_reads(tmp_path: Path) -> None:
 
 def test_what_cannot_be_written(tmp_path: Path) -> None:
     surrogate = NemesisEvent(what="start", time=0, detail="\ud800")
-    with pytest.raises(HistoryError, match="half of a surrogate pair"):
+    with pytest.raises(HistoryError, match="contains an unpaired Unicode surrogate"):
         jepsen.write(History(nemesis=(surrogate,)))
     huge = History.from_events([Invocation(operation=0, process=0, f="write", input=10**5000, time=0)])
     with pytest.raises(HistoryError, match="more than 4300 digits"):
         jepsen.write(huge)
     with pytest.raises(UsageError) as raised:
         save(History(), tmp_path / "h", "paired")
-    assert str(raised.value) == "cannot write format 'paired': those that can be written are splitbrain, jepsen"
+    assert str(raised.value) == "cannot write format 'paired': the writable formats are splitbrain, jepsen"

@@ -93,7 +93,7 @@ def test_an_operation_without_a_key_belongs_to_every_key(loaded: Loaded) -> None
         ("write", 7, 4, 4),
         ("write", 8, 4, 5),
     ]
-    assert history.warnings == ("operations without a key belong to every key: 1, each is there 2 times",)
+    assert history.warnings == ("operations without a key apply to every key: 1, each copied 2 times",)
     assert not is_valid(history)
 
 
@@ -178,7 +178,7 @@ def test_lines_in_another_order(loaded: Loaded) -> None:
     for field, text in (("index", by_index), ("time", by_time)):
         history = loaded("".join(text[2:] + text[:2]))
         assert [op.f for op in history] == ["write", "read"]
-        assert history.warnings == (f"the lines are not in the order of the {field}, and were sorted by it",)
+        assert history.warnings == (f"the lines were out of order and have been sorted by {field}",)
 
 
 def test_times_of_threads_that_race(loaded: Loaded) -> None:

@@ -62,7 +62,7 @@ def test_a_journal_is_never_overwritten(tmp_path: Path) -> None:
     path.write_text("precious")
     with pytest.raises(RunDirectoryError) as raised:
         FileJournal(path)
-    assert str(raised.value) == f"{path}: a journal exists already: remove it or choose another place"
+    assert str(raised.value) == f"{path}: a journal already exists: remove it or choose another path"
     assert path.read_text() == "precious"
 
 
@@ -84,8 +84,8 @@ def test_a_closed_journal_takes_nothing(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("output", "reason"),
     [
-        (float("nan"), "nan is not a value"),
-        ("\ud800", "half of a surrogate pair"),
+        (float("nan"), "nan is not a valid value"),
+        ("\ud800", "contains an unpaired Unicode surrogate"),
         (10**5000, "more than 4300 digits"),
     ],
     ids=["nan", "surrogate", "huge"],

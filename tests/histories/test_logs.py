@@ -93,7 +93,7 @@ def test_a_state_among_events_is_no_operation(tmp_path: Path) -> None:
         lines.append(json.dumps({"action": "return", "proc": client, "data": {"Ok": True, "Val": value or 1}}))
     assert code_of(tmp_path, "\n".join(lines)) == 1
     history = load(tmp_path / "history")
-    assert "lines that are no operations were left out: 1, the first is 1" in history.warnings
+    assert "lines that are not operations were ignored: 1, the first is 1" in history.warnings
 
 
 TABLES = {

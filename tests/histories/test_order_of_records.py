@@ -103,13 +103,13 @@ def test_a_client_never_has_two_operations_open_or_goes_on_after_an_unknown_one(
     history = from_paired(row(0, 1, 9), row(0, 2, 3), row(0, 4, None), row(0, 10, 11), row("a", 1, 2))
     assert [(op.process, op.invoked) for op in history] == [(0, 1), (1, 1), (2, 2), (2, 4), (0, 10)]
     assert history.warnings == (
-        "operations invoked while their process had another one open went onto fresh processes: 1, "
+        "operations invoked while their process had another one open were assigned to new processes: 1, "
         "the first on line 2, of process 0",
     )
     history = from_paired(row(4, 1, None), row(4, 2, 3), row(4, 4, 5))
     assert [op.process for op in history] == [4, 5, 5]
     assert history.warnings == (
-        "operations invoked after one of unknown outcome went onto fresh processes: 1, "
+        "operations invoked after one of unknown outcome were assigned to new processes: 1, "
         "the first on line 2, of process 4",
     )
 
@@ -156,7 +156,7 @@ def test_events_in_our_words() -> None:
         NemesisEvent(what="start", time=2, unit=0, fault="kill-leader", detail="kill -9 n1"),
         NemesisEvent(what="stop", time=6, unit=0, fault="kill-leader", detail="restart n1"),
     )
-    assert history.warnings == ("1 connect-error lines are no operations and were left out",)
+    assert history.warnings == ("1 connect-error lines are not operations and were ignored",)
 
 
 def test_the_order_of_lines_is_the_order_of_events() -> None:
@@ -169,11 +169,11 @@ def test_lines_that_contradict_their_times_or_indexes_are_sorted() -> None:
     lines = [line(0, "invoke", 1, t=5), line(0, "ok", 1, t=6), line(1, "invoke", 2, t=5), line(1, "ok", 2, t=7)]
     history = from_events(*lines)
     assert sequence(history) == ["c0", "c1", "r0", "r1"]
-    assert history.warnings == ("the lines are not in the order of the time, and were sorted by it",)
+    assert history.warnings == ("the lines were out of order and have been sorted by time",)
     history = from_events(*(each | {"index": index} for index, each in zip((2, 3, 0, 1), lines, strict=True)))
     assert sequence(history) == ["c0", "r0", "c1", "r1"]
     assert [op.input for op in history] == [2, 1]
-    assert history.warnings == ("the lines are not in the order of the index, and were sorted by it",)
+    assert history.warnings == ("the lines were out of order and have been sorted by index",)
 
 
 def test_sorted_lines_of_different_processes_at_one_time_are_concurrent() -> None:
@@ -199,7 +199,7 @@ def test_open_operations_of_one_process_are_told_apart_by_what_completes_them() 
     assert sequence(history) == ["c0", "c1", "c2", "r1", "r2", "r0", "c3", "c4", "r4"]
     assert [op.output for op in history] == [None, None, 5, None, None]
     assert history.warnings == (
-        "operations invoked while their process had another one open went onto fresh processes: 2, "
+        "operations invoked while their process had another one open were assigned to new processes: 2, "
         "the first on line 2, of process 0",
     )
 
@@ -208,7 +208,7 @@ def test_a_process_that_goes_on_after_an_unknown_outcome_is_split() -> None:
     history = from_events(line(3, "invoke", 1), line(3, "info", 1), line(3, "invoke", 2), line(3, "ok", 2))
     assert [op.process for op in history] == [3, 4]
     assert history.warnings == (
-        "operations invoked after one of unknown outcome went onto fresh processes: 1, "
+        "operations invoked after one of unknown outcome were assigned to new processes: 1, "
         "the first on line 3, of process 3",
     )
 
@@ -216,17 +216,17 @@ def test_a_process_that_goes_on_after_an_unknown_outcome_is_split() -> None:
 @pytest.mark.parametrize(
     ("format", "lines", "message"),
     [
-        ("paired", [row(0, 5, 4)], "p:1: it ended at 4, before it began at 5"),
-        ("paired", [row(0, 5, 6), row(0, "x", 6)], "p:2: 'x' is no time"),  # type: ignore[arg-type]
+        ("paired", [row(0, 5, 4)], "p:1: the operation ended at 4, before it began at 5"),
+        ("paired", [row(0, 5, 6), row(0, "x", 6)], "p:2: 'x' is not a timestamp"),  # type: ignore[arg-type]
         (
             "paired",
             [row(0, 1, 2), {"client": 0, "call": 1}],
-            "p:2: an operation without a name of what it did",
+            "p:2: the operation has no name",
         ),
         (
             "paired",
             [row(0, 1, 2), row(0, 3, 4, op="cas")],
-            "p:2: the input of cas must be the list [expected, new], or fields: say --fields expected=NAME,new=NAME",
+            "p:2: the input of cas must be the list [expected, new], or fields: pass --fields expected=NAME,new=NAME",
         ),
         ("events", [line(0, "ok", 1)], "e:1: ok of process 0, which has no operation open"),
         ("events", [line(1, "invoke", 1), line(0, "invoke", 1, f=None)], "e:2: an invocation without field `f`"),
@@ -238,8 +238,8 @@ def test_a_process_that_goes_on_after_an_unknown_outcome_is_split() -> None:
         (
             "events",
             [line(0, "invoke", 1, f="read"), line(0, "invoke", 1, f="read"), line(0, "ok", 1, f="read")],
-            "e:3: ok of process 0 fits not exactly one of its open operations, of lines 1 and 2: "
-            "give each a process of its own",
+            "e:3: ok of process 0 does not match exactly one of its open operations (lines 1 and 2): "
+            "give each its own process",
         ),
         (
             "events",
@@ -250,7 +250,7 @@ def test_a_process_that_goes_on_after_an_unknown_outcome_is_split() -> None:
             "events",
             [line(0, "invoke", 1, t=5), line(0, "ok", 1, t=4)],
             "e:2: process 0 was at 5 ns on line 1, and at 4 ns on line 2: "
-            "sort the lines, and say --fields time= to go by them",
+            "sort the lines, and pass --fields time= to use line order",
         ),
     ],
 )
@@ -262,7 +262,7 @@ def test_a_torn_last_line_may_be_left_out_only_where_lines_are_in_real_time_orde
     whole = json.dumps(line(0, "invoke", 1)).encode()
     history = read("e", whole + b"\n" + whole[:20], "events", {})
     assert len(history) == 1
-    assert history.warnings == ("line 2, the last, is torn and was left out: not JSON: cut off",)
+    assert history.warnings == ("line 2, the last, is truncated and was ignored: not JSON: cut off",)
     whole = json.dumps(row(0, 1, 2)).encode()
     with pytest.raises(HistoryError, match="p:2: not JSON: cut off"):
         read("p", whole + b"\n" + whole[:20], "paired", {})

@@ -72,14 +72,14 @@ def test_digits_that_a_spreadsheet_has_lost(tmp_path: Path, capsys: pytest.Captu
     file = tmp_path / "history.csv"
     file.write_text("client,op,value,start,end\n0,write,1,1.70E+12,1.70E+12\n1,read,,1.70E+12,1.70E+12\n")
     assert run(["check", str(file)]) == 254
-    assert "has lost its digits in a spreadsheet" in capsys.readouterr().err
+    assert "was rounded by a spreadsheet" in capsys.readouterr().err
 
 
 def test_a_packed_file_that_is_cut_off(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "history.jsonl.gz"
     file.write_bytes(gzip.compress(json.dumps(op("write", 1, value=1)).encode())[:30])
     assert run(["check", str(file)]) == 254
-    assert "no end: copy it again" in capsys.readouterr().err
+    assert "is truncated: copy it again" in capsys.readouterr().err
 
 
 def op(f: str, at: float, client: int = 0, **more: object) -> Row:

@@ -58,7 +58,7 @@ def test_a_printed_record_without_its_end(tmp_path: Path, capsys: pytest.Capture
     file = tmp_path / "printed"
     file.write_text("{Client:0 Op:write Value:1 Start:0 End:5}\n{Client:0 Op:write Val")
     assert run(["check", str(file)]) == 254
-    assert "printed:2: the record has no end" in capsys.readouterr().err
+    assert "printed:2: the record is unterminated" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
@@ -73,7 +73,7 @@ def test_a_damaged_record_does_not_swallow_the_next(
     )
     (tmp_path / "printed").write_text("\n".join((first, second, last)))
     assert run(["check", str(tmp_path / "printed")]) == 254
-    assert "printed:2: the record has no end" in capsys.readouterr().err
+    assert "printed:2: the record is unterminated" in capsys.readouterr().err
 
 
 class Kind(Enum):
@@ -140,4 +140,4 @@ def test_a_record_that_is_cut_off_does_not_end_in_the_next_line(
 ) -> None:
     (tmp_path / "printed").write_text("\n".join(lines))
     assert run(["check", str(tmp_path / "printed")]) == 254
-    assert "printed:2: the record has no end" in capsys.readouterr().err
+    assert "printed:2: the record is unterminated" in capsys.readouterr().err

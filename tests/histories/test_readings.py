@@ -28,7 +28,7 @@ def test_the_question_comes_with_commands(tmp_path: Path, capsys: pytest.Capture
     assert run(["check", path, "--model", "register"]) == 2
     assert capsys.readouterr().out.replace(path, "h.csv").splitlines() == [
         "INCONCLUSIVE  h.csv  It depends on what `term` is:",
-        "  no meaning → invalid   splitbrain check h.csv --model register --fields none=term",
+        "  irrelevant → invalid   splitbrain check h.csv --model register --fields none=term",
         "  the key    → valid     splitbrain check h.csv --model register --fields key=term",
         "  Read as --fields client=client,f=op,value=value,call=start,return=end,none=term: 3 records, 3 operations",
     ]
@@ -49,7 +49,7 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
     assert "may need --fields key=term" in history.filter(f="read").warnings[0]
     path = table(tmp_path, "op,value read,void write,1")
     assert splitbrain.check(splitbrain.load(path, answers={"void": "null"}))
-    with pytest.raises(splitbrain.UsageError, match="does not say what a word means"):
+    with pytest.raises(splitbrain.UsageError, match="invalid response mapping"):
         splitbrain.load(path, answers="void=perhaps")
 
 

@@ -54,7 +54,7 @@ def test_a_part_is_the_same_records_in_another_reading():
 
 def test_a_part_keeps_the_first_value_that_its_format_prescribes(tmp_path):
     (tmp_path / "plume.txt").write_text("r(1,0,1,1)\nw(1,5,1,1)\nr(1,5,2,2)\n")
-    with pytest.raises(UsageError, match="every key holds 0"):
+    with pytest.raises(UsageError, match="every key starts as 0"):
         with_initial(load(tmp_path / "plume.txt")[:1], 7)
 
 

@@ -18,7 +18,7 @@ HEADER = '{"format":"splitbrain","version":1}\n'
 INVOKE = '{"type":"invoke","operation":0,"process":0,"f":"write","key":"x","input":3,"time":1}\n'
 OK = '{"type":"ok","operation":0,"process":0,"time":2}\n'
 FORMATS = "splitbrain, paired, events, elle, jepsen, jepsen-log, etcd"
-WRITE = 'write a line for each operation, as in {"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
+WRITE = 'write one line per operation, as in {"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
 
 
 @pytest.mark.slow
@@ -58,7 +58,7 @@ def test_absent_fields_are_null_and_blank_lines_nothing(tmp_path: Path) -> None:
 def test_a_torn_last_line_is_left_out_and_reported(tmp_path: Path, cut: int) -> None:
     history = load(written(tmp_path, HEADER + INVOKE + OK[:cut]))
     assert [op.outcome for op in history] == ["info"]
-    assert history.warnings == ("line 3, the last, is torn and was left out: not JSON: cut off",)
+    assert history.warnings == ("line 3, the last, is truncated and was ignored: not JSON: cut off",)
 
 
 def test_a_last_line_that_lacks_only_its_newline_is_whole(tmp_path: Path) -> None:
@@ -80,7 +80,7 @@ def test_a_last_line_that_is_no_json_is_torn_too(tmp_path: Path, tail: bytes, wh
     history = load(written(tmp_path, (HEADER + INVOKE).encode() + tail))
     assert len(history) == 1
     (warning,) = history.warnings
-    assert warning.startswith(f"line 3, the last, is torn and was left out: {why}")
+    assert warning.startswith(f"line 3, the last, is truncated and was ignored: {why}")
 
 
 @pytest.mark.parametrize(
@@ -105,13 +105,13 @@ def test_a_last_line_that_is_no_json_is_torn_too(tmp_path: Path, tail: bytes, wh
         (HEADER + INVOKE.replace(":3", ":" + "[" * 100_000) + OK, ":2: nested too deeply"),
         (
             HEADER.replace("1", "3"),
-            ":1: version 3 of the format, but the newest known is 2: upgrade",
+            ":1: format version 3 is not supported (newest: 2): upgrade Splitbrain",
         ),
         (HEADER.replace("splitbrain", "other"), ":1: the format is 'other', not 'splitbrain'"),
-        ("", ": the file is empty: there is no history in it"),
-        (" \n\r\n", ": the file is empty: there is no history in it"),
-        ('{"a":1}\n', f":1: the line is in none of the known formats: {WRITE}"),
-        ("\n\n[1]\n", f":3: the line is in none of the known formats: {WRITE}"),
+        ("", ": the file is empty"),
+        (" \n\r\n", ": the file is empty"),
+        ('{"a":1}\n', f":1: unrecognized history format: {WRITE}"),
+        ("\n\n[1]\n", f":3: unrecognized history format: {WRITE}"),
         ('{"a":1', ":1: not JSON: cut off"),
         (b'{"\xff":1}', ":1: not UTF-8 text: save it as UTF-8"),
         (
@@ -119,8 +119,8 @@ def test_a_last_line_that_is_no_json_is_torn_too(tmp_path: Path, tail: bytes, wh
             ":3: not JSON: Expecting property name enclosed in double quotes",
         ),
         ('{"a":' * 100_000, ":1: nested too deeply"),
-        (b"\x7fELF\0\0", ":1: this is no text: save the history as JSON Lines or CSV"),
-        ("[" * 100_000, f":1: the line is in none of the known formats: {WRITE}"),
+        (b"\x7fELF\0\0", ":1: not a text file: save the history as JSON Lines or CSV"),
+        ("[" * 100_000, f":1: unrecognized history format: {WRITE}"),
     ],
 )
 def test_file_line_and_reason(tmp_path: Path, lines: str | bytes, message: str) -> None:
@@ -157,15 +157,15 @@ def test_line_and_field_whatever_the_words_of_the_library(tmp_path: Path, lines:
 
 def test_missing_files_and_directories(tmp_path: Path) -> None:
     assert refusal(tmp_path / "absent.jsonl") == ": no such file"
-    assert refusal(tmp_path) == ": a directory, not a file: name the file in it"
+    assert refusal(tmp_path) == ": a directory, not a file: specify a file inside it"
     assert refusal(tmp_path / "nul\0") == ": cannot be read: embedded null byte"
 
 
 def test_a_format_can_be_named(tmp_path: Path) -> None:
     path = written(tmp_path, HEADER + INVOKE + OK)
     assert load(path, "splitbrain") == load(path)
-    assert refusal(path, "paired").startswith(": no field says when operations began and ended: say which")
-    assert refusal(written(tmp_path, "\n"), "splitbrain") == ": the file is empty: there is no history in it"
+    assert refusal(path, "paired").startswith(": cannot find a field for the start and end times: pass --fields")
+    assert refusal(written(tmp_path, "\n"), "splitbrain") == ": the file is empty"
     with pytest.raises(UsageError) as raised:
         load(path, "edn")
     assert str(raised.value) == f"unknown format 'edn': the formats are {FORMATS}"

@@ -67,7 +67,7 @@ def test_odd_cells(value, tmp_path):
 def test_a_short_row_is_read_and_a_comment_is_counted(tmp_path):
     history = load(saved(tmp_path, "client,op,value,start,end,note\n#1,write,1,1,2,\n# ok, so far\n#2,read,1,3,4\n"))
     assert len(history) == 2
-    assert history.warnings == ("lines that are no operations were left out: 1, the first is 3",)
+    assert history.warnings == ("lines that are not operations were ignored: 1, the first is 3",)
 
 
 @pytest.mark.parametrize("name", ["value", ""])
@@ -115,7 +115,7 @@ def test_what_python_prints_is_no_yaml(tmp_path):
 
 
 def test_aliases_in_brackets_are_refused_too(tmp_path):
-    with pytest.raises(HistoryError, match="YAML with aliases is not read"):
+    with pytest.raises(HistoryError, match="YAML aliases are not supported"):
         load(saved(tmp_path, yaml.safe_dump(STALE * 2, default_flow_style=True)))
 
 
@@ -129,11 +129,11 @@ def test_yaml_without_libyaml(tmp_path, monkeypatch):
     [
         (
             "".join(f"  a{n + 1}: &a{n + 1} [{f'*a{n},' * 9}]\n" for n in range(30)),
-            "h:4: YAML with aliases is not read",
+            "h:4: YAML aliases are not supported",
         ),
         ("  b: " + "[" * 200 + "]" * 200, "h:4: nested deeper than 100"),
         ("  b: c: d\n", "h:4: not YAML"),
-        ("- 5\n", "5, in the list of operations, is no map"),
+        ("- 5\n", "5, in the list of operations, is not a map"),
     ],
     ids=["aliases", "nesting", "damage", "no map"],
 )
@@ -150,6 +150,6 @@ def test_a_workbook_gets_advice(sheets, tmp_path, capsys):
         for name in sheets:
             book.writestr(name, "application/vnd.oasis.opendocument.spreadsheet" if name == "mimetype" else "<a b=1/>")
     assert run(["check", str(tmp_path / "book")]) == 254
-    assert "save the sheet with the history as CSV" in capsys.readouterr().err
+    assert "save the history sheet as CSV" in capsys.readouterr().err
     table(tmp_path, (1, "write", "x", 1), (1, "read", "x", 1))
     assert run(["check", str(tmp_path)]) == 0

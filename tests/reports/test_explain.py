@@ -35,7 +35,7 @@ def test_a_write_that_may_have_come_later_is_not_denied() -> None:
         (3, "read", None, 4, "ok", 1000, 1200),
     ]
     assert headline(steps, "stale read") == (
-        "process 3 read x = 4 at 1.200 s, and no order of these 3 operations that respects real time allows it"
+        "process 3 read x = 4 at 1.200 s, which no linearization of these 3 operations allows"
     )
 
 
@@ -46,9 +46,7 @@ def test_a_refused_write_is_not_forgotten() -> None:
         (4, "write", 4, None, "fail", 960, 970),
         (3, "read", None, 4, "ok", 1000, 1200),
     ]
-    assert headline(steps, "stale read", [0, 1, 3]).endswith(
-        "nothing wrote 4 after it, except operations that were refused"
-    )
+    assert headline(steps, "stale read", [0, 1, 3]).endswith("nothing wrote 4 after it, except failed operations")
 
 
 def test_stale_after_another_read() -> None:
@@ -59,8 +57,7 @@ def test_stale_after_another_read() -> None:
         (3, "read", None, 4, "ok", 400, 500),
     ]
     assert headline(steps, "stale read") == (
-        "process 3 read x = 4 at 0.500 s, although process 2 read x = 7 at 0.300 s, before that, "
-        "and nothing wrote 4 after it"
+        "process 3 read x = 4 at 0.500 s, although process 2 read x = 7 at 0.300 s, and nothing wrote 4 after it"
     )
 
 
@@ -74,7 +71,7 @@ def test_a_value_seen_again_after_it_was_replaced() -> None:
     ]
     assert headline(steps, "stale read") == (
         "process 3 read x = 4 at 0.600 s, although process 2 read x = 4 at 0.200 s and then process 2 read x = 7 "
-        "at 0.400 s: 4 had been replaced, and only one operation writes it"
+        "at 0.400 s: 4 had been overwritten, and only one operation writes it"
     )
 
 
@@ -92,7 +89,7 @@ def test_read_before_its_write() -> None:
 
 @pytest.mark.parametrize(
     ("outcome", "output", "said"),
-    [("fail", None, "was refused"), ("ok", False, "reported another value instead")],
+    [("fail", None, "failed"), ("ok", False, "reported a mismatch")],
 )
 def test_refused_yet_visible(outcome: Outcome, output: Value, said: str) -> None:
     steps: list[Step] = [(0, "cas", (4, 9), output, outcome, 0, 50), (1, "read", None, 9, "ok", 100, 200)]
@@ -121,7 +118,7 @@ def test_duplicate_append() -> None:
         (2, "get", None, "aba", "ok", 100, 200),
     ]
     assert headline(steps, "duplicate append") == (
-        'process 2 got x = "aba" at 0.200 s, which holds "a" more than once, although only one operation appends it'
+        'process 2 read x = "aba" at 0.200 s, which contains "a" more than once, although only one operation appends it'
     )
 
 
@@ -132,7 +129,7 @@ def test_a_value_that_only_looks_like_a_duplicate() -> None:
         (2, "append", "b", None, "ok", 60, 90),
         (3, "get", None, "abab", "ok", 100, 200),
     ]
-    assert "no order of these 4 operations" in headline(steps, "duplicate append")
+    assert "no linearization of these 4 operations" in headline(steps, "duplicate append")
 
 
 def test_an_append_that_returns_the_value_is_an_observer() -> None:
@@ -141,7 +138,7 @@ def test_an_append_that_returns_the_value_is_an_observer() -> None:
         (1, "append", "7 ", "5 5 7 ", "ok", 60, 90),
     ]
     assert headline(steps, "not linearizable") == (
-        'process 1 appended "7 " and got x = "5 5 7 " at 0.090 s, which holds "5 " more than once, '
+        'process 1 appended "7 " and got x = "5 5 7 " at 0.090 s, which contains "5 " more than once, '
         "although only one operation appends it"
     )
 
@@ -153,7 +150,7 @@ def test_a_refused_append_that_is_visible() -> None:
         (2, "get", None, "ab", "ok", 100, 200),
     ]
     assert headline(steps, "refused, yet visible") == (
-        'process 2 got x = "ab" at 0.200 s, which holds "b", although the only operation that appends "b", '
+        'process 2 read x = "ab" at 0.200 s, which contains "b", although the only operation that appends "b", '
         'the append of "b" by process 1, was refused at 0.090 s'
     )
 
@@ -176,23 +173,22 @@ def test_lost_append() -> None:
         (2, "get", None, "a", "ok", 100, 200),
     ]
     assert headline(steps, "lost write") == (
-        'process 2 got x = "a" at 0.200 s, although the append of "b" by process 1 had been acknowledged at 0.090 s '
-        "and nothing was put after it"
+        'process 2 read x = "a" at 0.200 s, although the append of "b" by process 1 had been acknowledged at 0.090 s '
+        "and no put followed it"
     )
 
 
 def test_text_that_nothing_spells() -> None:
     steps: list[Step] = [(0, "append", "ab", None, "ok", 0, 50), (2, "get", None, "abc", "ok", 100, 200)]
-    assert "which no sequence of the puts and appends on x spells" in headline(steps, "value nobody wrote")
+    assert "which no sequence of puts and appends on x produces" in headline(steps, "value nobody wrote")
     steps[1:] = [(1, "append", "ab", None, "ok", 0, 50), (2, "get", None, "abab", "ok", 100, 200)]
-    assert "no order of these 3 operations" in headline(steps, "value nobody wrote")
+    assert "no linearization of these 3 operations" in headline(steps, "value nobody wrote")
 
 
 def test_models_without_sentences_of_their_own_are_described_in_general() -> None:
     steps: list[Step] = [(0, "enqueue", 1, None, "ok", 0, 50), (1, "dequeue", None, 2, "ok", 60, 90)]
     assert headline(steps, "not linearizable") == (
-        "process 1 was answered 2 to dequeue on x at 0.090 s, "
-        "and no order of these 2 operations that respects real time allows it"
+        "process 1 was answered 2 to dequeue on x at 0.090 s, which no linearization of these 2 operations allows"
     )
 
 
@@ -204,7 +200,7 @@ def test_rows_are_aligned_and_say_what_was_unknown() -> None:
     ]
     history = build(steps, error="timeout")
     assert explain(judge(history, "stale read", [0, 1, 2]), history, 0)[1:] == (
-        "  process 0   write 4   no answer  0.000–1.000 s  may have happened at any later time, or never; timeout",
+        "  process 0   write 4   no answer  0.000–1.000 s  may take effect at any later time, or never; timeout",
         "  process 11  write 71  done       0.100–0.200 s",
         "> process 2   read      null       0.300–0.400 s",
     )
@@ -215,7 +211,7 @@ def test_of_large_evidence_the_last_operations_are_shown() -> None:
     steps.append((1, "read", None, 9, "ok", 5_000, 5_001))
     history = build(steps)
     lines = explain(judge(history, "not linearizable", list(range(2_001))), history, 0)
-    assert lines[1] == "1,961 earlier operations of the evidence are not shown."
+    assert lines[1] == "1,961 earlier operations are not shown."
     assert len(lines) == 42
     assert lines[-1].startswith("> process 1  read")
 
@@ -227,7 +223,7 @@ def test_recorded_operations_are_shown_not_widened_ones() -> None:
     evidence = Evidence("x", (widened, read), "value nobody wrote", read.index, frozenset({write.index}))
     (explanation,) = explanations(Verdict("c", Validity.INVALID, "", (evidence,)), history, 0)
     assert explanation.rows[0].time == "0.000–0.050 s"
-    assert explanation.rows[0].remark == "its answer is not needed"
+    assert explanation.rows[0].remark == "its result does not matter"
 
 
 def test_times_that_look_the_same_get_more_digits() -> None:
@@ -252,7 +248,7 @@ def test_faults_that_were_active_meanwhile() -> None:
     steps: list[Step] = [(0, "write", 4, None, "ok", 50, 60), (1, "read", None, 9, "ok", 100, 200)]
     history = build(steps, nemesis=nemesis)
     said = explain(judge(history, "value nobody wrote", [0, 1]), history, 0)[-1]
-    assert said == "Active meanwhile: partition s1, s2 (0.030–0.150 s)."
+    assert said == "Active faults: partition s1, s2 (0.030–0.150 s)."
     early = build(steps, nemesis=nemesis[-1:])
     assert explain(judge(early, "value nobody wrote", [0, 1]), early, 0)[-1] == (
         "No fault was active between 0.050 s and 0.200 s."

@@ -28,17 +28,17 @@ def said(name: str, *steps: Step) -> str:
         (
             "set",
             [("add", 1, None), ("read", None, ())],
-            "process 1 read x without 1 at 0.003 s, although its add by process 0 had been acknowledged at 0.001 s",
+            "process 1 read x without 1 at 0.003 s, although process 0 had successfully added it at 0.001 s",
         ),
         (
             "set",
             [("add", 1, None), ("read", None, (1, 2))],
-            "process 1 found 2 in x at 0.003 s, which no operation of this history adds",
+            "process 1 found 2 in x at 0.003 s, which no operation in this history adds",
         ),
         (
             "queue",
             [("dequeue", None, 5)],
-            "process 0 dequeued 5 from x at 0.001 s, which no operation of this history enqueues",
+            "process 0 dequeued 5 from x at 0.001 s, which no operation in this history enqueues",
         ),
         (
             "queue",
@@ -50,7 +50,7 @@ def said(name: str, *steps: Step) -> str:
             "queue",
             [("enqueue", 1, None), ("enqueue", 2, None), ("dequeue", None, 2), ("dequeue", None, 1)],
             "process 2 dequeued 2 from x at 0.005 s, although 1 had been enqueued before it "
-            "and was dequeued only after that",
+            "and was dequeued only later",
         ),
         (
             "queue",
@@ -60,14 +60,14 @@ def said(name: str, *steps: Step) -> str:
         (
             "counter",
             [("inc", None, "?"), ("read", None, 1), ("read", None, 0)],
-            "process 2 read x = 0 at 0.005 s, although process 1 read 1 at 0.003 s, before that, "
+            "process 2 read x = 0 at 0.005 s, although process 1 had already read 1 at 0.003 s "
             "and nothing decreased it",
         ),
         (
             "mutex",
             [("acquire", None, None), ("acquire", None, None)],
             "process 1 acquired the lock at 0.003 s, although process 0 had acquired it at 0.001 s "
-            "and did not begin to release it until then",
+            "and had not started to release it",
         ),
     ],
 )
@@ -84,10 +84,10 @@ def test_a_sentence_that_does_not_hold_is_not_said() -> None:
         ("dequeue", None, 1),
         ("dequeue", None, "?"),
     ]
-    assert said("queue", *steps).endswith("; given the other answers, it had to be 1")
+    assert said("queue", *steps).endswith("; expected 1")
 
 
 def test_otherwise_it_says_what_the_state_can_have_been() -> None:
     sentence = said("cas-register", ("write", 1, None), ("cas", (1, 2), False), ("read", None, 1))
     assert "was answered false" in sentence
-    assert sentence.endswith("it had to be true")
+    assert sentence.endswith("expected true")

@@ -89,7 +89,7 @@ SEES = r"process (\d+) (?:read|replaced) x = (\w+)(?: with \w+)? at ([\d.]+) s"
 def is_overwritten(history: History, text: str) -> bool:
     said = re.fullmatch(
         SEES + r", although (?:its own|the) (.+?)(?: by process (\d+))? had been acknowledged at ([\d.]+) s "
-        r"and nothing (ever )?wrote \w+(?: after it)?( between the two)?(, except operations that were refused)?",
+        r"and nothing (ever )?wrote \w+(?: after it)?( in between)?(, except failed operations)?",
         text,
     )
     if not said:
@@ -109,8 +109,8 @@ def is_overwritten(history: History, text: str) -> bool:
 
 def is_seen_replaced(history: History, text: str) -> bool:
     said = re.fullmatch(
-        SEES + ", although " + SEES + r", before that, and nothing (ever )?wrote \w+(?: after it)?( between the two)?"
-        r"(, except operations that were refused)?",
+        SEES + " after " + SEES + r", although nothing (ever )?wrote \w+(?: after it)?( in between)?"
+        r"(, except failed operations)?",
         text,
     )
     if not said:
@@ -127,8 +127,8 @@ def is_seen_replaced(history: History, text: str) -> bool:
 
 def is_seen_again(history: History, text: str) -> bool:
     said = re.fullmatch(
-        SEES + ", although " + SEES + " and then " + SEES + r": (\w+) had been replaced, and only one operation "
-        r"writes it( without being refused)?",
+        SEES + ", although " + SEES + " and then " + SEES + r": (\w+) had been overwritten, and only one operation "
+        r"writes it( without failing)?",
         text,
     )
     if not said:
@@ -153,7 +153,7 @@ def is_never_written(history: History, text: str) -> bool:
 
 def is_before_write(history: History, text: str) -> bool:
     said = re.fullmatch(
-        SEES + r", but the (only|first) operation that writes (\w+)(, apart from refused ones,)? "
+        SEES + r", but the (only|first) operation that writes (\w+)(, excluding failed ones,)? "
         r"was not invoked until ([\d.]+) s",
         text,
     )
@@ -172,7 +172,7 @@ def is_refused(history: History, text: str) -> bool:
     said = re.match(SEES + r", although (?:the only operation|(every) operation) that writes (\w+)", text)
     if not said:
         return False
-    assert re.search(r"(was refused|reported another value instead)( at [\d.]+ s)?$", text)
+    assert re.search(r"(failed|reported a mismatch)( at [\d.]+ s)?$", text)
     assert saw(at(history, said[1], said[3])) == said[2] == said[5]
     assert (len(writers(history, said[2])) > 1) == (said[4] == "every")
     assert not writers(history, said[2], refused=False)
@@ -182,8 +182,8 @@ def is_refused(history: History, text: str) -> bool:
 def is_swapped_twice(history: History, text: str) -> bool:
     said = re.fullmatch(
         r"process (\d+) and process (\d+) both succeeded in replacing x = (\w+) \(compare-and-set .+ at ([\d.]+) s, "
-        r"compare-and-set .+ at ([\d.]+) s\), although (only one operation writes it|nothing wrote it)"
-        r"( without being refused)?",
+        r"compare-and-set .+ at ([\d.]+) s\), although (only one operation writes it|it was never written)"
+        r"( without failing)?",
         text,
     )
     if not said:
@@ -198,7 +198,7 @@ def is_swapped_twice(history: History, text: str) -> bool:
 
 
 def is_general(_: History, text: str) -> bool:
-    return "that respects real time" in text
+    return "no linearization of" in text
 
 
 CHECKS: tuple[Callable[[History, str], bool], ...] = (
@@ -231,7 +231,7 @@ def random_cases(number: int) -> Iterator[tuple[History, str]]:
 def test_no_evidence_however_wrong_makes_it_say_what_is_not_so() -> None:
     said: Counter[str] = Counter()
     for history, text in random_cases(3_000):
-        claim = text.replace("nothing emptied the key", "nothing ever wrote null")
+        claim = re.sub(r"(the key was never cleared|\d+ was never written)$", "nothing ever wrote it", text)
         matching = [check.__name__ for check in CHECKS if check(history, claim)]
         assert len(matching) == 1, (text, matching)
         said.update(matching)

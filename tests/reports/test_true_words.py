@@ -78,7 +78,7 @@ def test_a_client_keeps_its_number_after_an_unknown_outcome(said):
     for text in texts:
         assert "process 3 read null" in text
         assert "process 4" not in text
-        assert "all kept" not in text
+        assert "all hold" not in text
     assert json.loads(texts[-1])["clients"] == {"4": 3}
 
 
@@ -114,7 +114,7 @@ def test_transactions_without_times_get_none(said):
         ([(0, "write", 6), (0, "read", None), (1, "write", 6)], "read-your-writes broken"),
         ([(1, "write", 5), (2, "write", 5), (0, "write", 6), (0, "read", 5)], "read-your-writes broken if"),
         ([(0, "write", 5), (0, "write", 6), (0, "read", 5), (1, "write", 5)], "read-your-writes broken if"),
-        ([(0, "write", 5), (1, "read", 5), (0, "write", 6), (0, "read", 7)], "none found broken, but only 1 of 2"),
+        ([(0, "write", 5), (1, "read", 5), (0, "write", 6), (0, "read", 7)], "no violation found, but only 1 of 2"),
     ],
 )
 def test_a_missed_own_write_is_never_all_kept(said, steps, words):
@@ -122,7 +122,7 @@ def test_a_missed_own_write_is_never_all_kept(said, steps, words):
     for text in terminal, page:
         assert f"session guarantees: {words}" in text
     assert (json.loads(data)["beyond"]["guarantees"]["read-your-writes"] != "held") == words.startswith("read-your")
-    assert not re.search(r"all kept|key (nil|null|None)", terminal + page + data)
+    assert not re.search(r"all hold|key (nil|null|None)", terminal + page + data)
 
 
 def test_a_value_that_is_found_again_is_not_lost_though_it_is_written_later(said):
@@ -169,7 +169,7 @@ def test_the_rows_of_long_evidence_include_its_culprit():
     evidence = splitbrain.Evidence(None, history.operations, "value out of bounds", 3)
     (words,) = explanations(splitbrain.Verdict("mine", "invalid", "", evidence=(evidence,)), history)
     assert [row.index for row in words.rows if row.culprit] == [3]
-    assert f"{len(history) - MOST_ROWS} later operations of the evidence are not shown." in words.lines()
+    assert f"{len(history) - MOST_ROWS} later operations are not shown." in words.lines()
 
 
 @pytest.mark.parametrize(

@@ -37,8 +37,8 @@ def decide(
     limits = Limits(budget.seconds, budget.configurations, budget.bytes, budget.stop if stop is None else stop)
     if engine is not None:
         if BY_NAME[engine].decides not in ("", kind):
-            raise InapplicableError(f"it is for another model than {model.name}")
-        return replace(_by(BY_NAME[engine], problem, limits), choice="it was asked for")
+            raise InapplicableError(f"it does not support the model {model.name}")
+        return replace(_by(BY_NAME[engine], problem, limits), choice="it was requested")
     *first, last = (each for each in ENGINES if each.decides in ("", kind))
     declined = ""
     for each in first:

@@ -107,5 +107,7 @@ def result_of_order(order: Sequence[Operation] | None, work: int) -> EngineResul
 def limit_reached(reason: Reason, limits: Limits) -> str:
     """The limit that has ended an engine, in words."""
     if reason is Reason.CONFIGURATIONS:
-        return f"the search reached {limits.configurations} configurations"
-    return {Reason.TIME: "the time was used up", Reason.MEMORY: "the memory was used up"}.get(reason, "it was stopped")
+        return f"the search reached {limits.configurations} states"
+    return {Reason.TIME: "the time limit was reached", Reason.MEMORY: "the memory limit was reached"}.get(
+        reason, "it was stopped"
+    )

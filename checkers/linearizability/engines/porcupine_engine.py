@@ -42,7 +42,7 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
     work = info.statistics.steps
     if validity is Validity.UNKNOWN:
         completed = sum(operation.return_ is not None for operation in operations)
-        reached = f"at most {info.statistics.deepest} of {completed} operations could be put in order so far"
+        reached = f"at most {info.statistics.deepest} of {completed} operations were linearized"
         return EngineResult(validity, reason=f"{_limit(result.reason, budget)}; {reached}", work=work)
     longest = info.partial_linearizations()[0]
     if validity is Validity.INVALID:
@@ -61,10 +61,10 @@ def _most(budget: Budget) -> int | None:
 
 def _limit(reason: str | None, budget: Budget) -> str:
     if reason is not None and reason.startswith("timeout"):
-        return "the time was used up"
+        return "the time limit was reached"
     if _most(budget) != budget.configurations:
-        return "the memory was used up"
-    return f"the search reached {budget.configurations} configurations"
+        return "the memory limit was reached"
+    return f"the search reached {budget.configurations} states"
 
 
 class _Table:

@@ -33,16 +33,14 @@ ENGINES: Final = (
     Engine(
         "ranks", "queue", ".specialists.repeated_value_queues:decide", "values are enqueued more than once", share=0.5
     ),
-    Engine(
-        "sums", "counter", ".specialists.unequal_step_counters:decide", "the counter goes in unequal steps", share=0.5
-    ),
+    Engine("sums", "counter", ".specialists.unequal_step_counters:decide", "the increments differ in size", share=0.5),
     Engine(
         "search",
         "",
         ".zones_and_search:search",
         "values are written more than once, or the model has no simpler engine",
     ),
-    Engine("porcupine", "", ".porcupine_engine:decide", "the model has more states than a table may hold"),
+    Engine("porcupine", "", ".porcupine_engine:decide", "the model has too many states for a transition table"),
 )
 
 BY_NAME: Final = {engine.name: engine for engine in ENGINES}

@@ -18,10 +18,10 @@ from .meter import Limits, SpentError
 def zones(problem: Problem, limits: Limits) -> EngineResult:
     """Decide a register whose values are written once, in linear time."""
     if problem.register is None:
-        raise InapplicableError("its operations do not just read, write and compare")
+        raise InapplicableError("it has operations other than read, write and compare-and-set")
     answer = kernel.zones(problem.register, limits)
     if answer is None:
-        why = "a value is written twice, or a compare-and-set changed nothing and has no place of its own"
+        why = "a value is written twice, or a compare-and-set without effect does not fit the order found"
         raise InapplicableError(why)
     return _result_of(answer, problem.operations, limits)
 
@@ -34,7 +34,7 @@ def search(problem: Problem, limits: Limits) -> EngineResult:
     try:
         return _result_of(search_table(problem.model, problem.simplified, limits), problem.simplified, limits)
     except TooManyStatesError:
-        raise InapplicableError("the model has more states than a table may hold") from None
+        raise InapplicableError("the model has too many states for a transition table") from None
 
 
 def decide_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchResult, str, Sequence[int]]:

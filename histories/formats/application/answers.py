@@ -205,7 +205,7 @@ def _with_one_key(history: History) -> History:
     if not numbers:
         return history
     changed, key = recoded(history.columns, "key", lambda key: numbers.get(key, key)), min(numbers.values())
-    return history.with_columns(changed, f'keys are numbers here and texts there: "{key}" was taken for {key}')
+    return history.with_columns(changed, f'keys mix numbers and strings: "{key}" was interpreted as {key}')
 
 
 def _spellings(answer: Any) -> Iterator[Any]:

@@ -63,7 +63,7 @@ def _layout(reading: Reading, table: Table) -> Layout:
     found = (_of_events if reading.invocations else _of_operations)(reading, table)
     for row, call, end in zip(found.asked, found.invoked, found.completed, strict=True):
         if end is not None and end < call:
-            raise table.blame(row, f"it ended at {end}, before it began at {call}")
+            raise table.blame(row, f"the operation ended at {end}, before it began at {call}")
     return found
 
 
@@ -95,7 +95,7 @@ def _of_operations(reading: Reading, table: Table) -> Layout:
     for place, (row, call, end, took) in enumerate(zip(rows, calls, ends, durations, strict=True)):
         if call is None:
             if end is None or took is None:
-                raise table.blame(row, "an operation without a time at which it began")
+                raise table.blame(row, "the operation has no start time")
             call = calls[place] = end - took
         elif took is not None and not reading.fields.get("return"):
             end = ends[place] = min(call + took, 2**63 - 1)
@@ -115,7 +115,7 @@ def _of_events(reading: Reading, table: Table) -> Layout:
     invoked = {name for name, kind in zip(f, types, strict=True) if kinds[kind] == "invoke"}
     for row, kind in enumerate(types):
         if who[row] is None and kinds[kind] in ("invoke", "ok", "fail") and (f[row] or kind == kinds[kind]):
-            raise table.blame(row, f"an operation without `{'+'.join(fields.get('id') or fields['client'])}`")
+            raise table.blame(row, f"the operation has no `{'+'.join(fields.get('id') or fields['client'])}`")
         if clients[row] == NEMESIS:
             faults.append(row)
         elif kinds[kind] == "invoke":
@@ -141,7 +141,7 @@ def _of_events(reading: Reading, table: Table) -> Layout:
     found.has_times = has_times
     found.order = [] if by == "time" else found.order
     found.warnings = left_out(others)
-    found.warnings += [f"the lines are not in the order of the {by}, and were sorted by it"] if by else []
+    found.warnings += [f"the lines were out of order and have been sorted by {by}"] if by else []
     return found
 
 
@@ -168,7 +168,7 @@ def _sorted(table: Table, rows: list[int], time: Any, index: Any, who: Any, kind
         before, last[who[row]] = last.get(who[row], row), row
         if time[before] > time[row]:
             why = ", and ".join(f"at {time[each]} ns on line {table.lines[each]}" for each in (before, row))
-            advice = "sort the lines, and say --fields time= to go by them"
+            advice = "sort the lines, and pass --fields time= to use line order"
             raise table.blame(row, f"process {who[row]} was {why}: {advice}")
     return sorted(rows, key=time.__getitem__), "time"
 
@@ -201,7 +201,7 @@ def _paired(table: Table, rows: list[int], who: Sequence[Any], kinds: Sequence[A
             for each in waiting:
                 why = f" for {f[row]} on {key[row]!r}, but it invoked {f[each]} on {key[each]!r} on line {lines[each]}"
             if those := " and ".join(str(lines[each]) for each in fitting):
-                why = f" fits not exactly one of its open operations, of lines {those}: give each a process of its own"
+                why = f" does not match exactly one of its open operations (lines {those}): give each its own process"
             raise table.blame(row, f"{kinds[row]} of process {who[row]}{why}")
         number = waiting.pop(fitting[0])
         found.answered[number] = row

@@ -48,7 +48,7 @@ def with_merged_retries(reading: Reading, table: Table, history: History, rows: 
             raise table.blame(row, f"{why}: name all fields that identify a request, as in --fields retry={fields}")
         attempts.append(operation)
     for attempt in _with_other_responses(requests):
-        why = f"the attempt on line {table.lines[rows[attempt.index]]} got another response than an earlier one"
+        why = f"the attempt on line {table.lines[rows[attempt.index]]} got a different response than an earlier one"
         history = history.with_source(unjudged=f"{why}, so its request may have been applied twice")
         break
     return _rebuilt(reading, table, history, [*map(_merged, requests)], rows)

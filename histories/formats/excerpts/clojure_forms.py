@@ -23,7 +23,7 @@ def records(path: str, text: str) -> Excerpt | None:
     for around, begin, _ in found:
         if around != found[0][0]:
             line = text.count("\n", 0, begin) + 1
-            raise HistoryError("a second list of operations begins here: save each history by itself", path, line)
+            raise HistoryError("a second list of operations begins here: save each history in its own file", path, line)
     first, last = found[0][0] + 1, found[-1][2]
     after = _REST_OF_LIST.match(text, last)
     require_whole(path, text[first : after.end() if after else last], text.count("\n", 0, first) + 1)

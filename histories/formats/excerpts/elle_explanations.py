@@ -20,7 +20,7 @@ from .excerpt import Excerpt, require_whole
 _TRANSACTION: Final = re.compile(r"\b(T\d+) = (?=(?:#[\w.]+)?\{)")
 _INVOCATION: Final = re.compile(r"before the invocation of (T\d+),? at index (\d+)")
 _APPENDED: Final = re.compile(r"T\d+ appended ([\w:-]+) after T\d+ appended ([\w:-]+) to (:?[\w-]+)")
-_WARNING: Final = "only the {} transactions that Elle names are known; further processes stand in for the rest"
+_WARNING: Final = "only the {} transactions that Elle names are known; placeholder processes represent the rest"
 _UNJUDGED: Final = "this is only an excerpt, in which Elle found a cycle: check the whole history"
 
 
@@ -39,7 +39,7 @@ def records(path: str, text: str) -> Excerpt:
         line += cycle.count("\n")
     indexes = [each["index"] for each in events if "index" in each]
     if len({*indexes}) < len(indexes):
-        raise HistoryError("two transactions have one index: save the cycles of each history by themselves", path)
+        raise HistoryError("two transactions have the same index: save each history's cycles in a separate file", path)
     steps = [("info", step) for step in _unwritten(events)] + [("ok", step) for step in _final_reads(events, text)]
     numbered = enumerate(steps, 1 + max(each["process"] for each in events))
     others = [{"process": process, "type": type_, "f": "txn", "value": [step]} for process, (type_, step) in numbered]
@@ -56,7 +56,7 @@ def _transaction(path: str, line: int, text: str) -> Event:
     event = event_of(edn.first(path, line, text)[0])
     has_steps = are_steps(event.get("value")) and all(len(step) == 3 for step in event["value"])
     if not has_steps or type(event.get("process")) is not int or event.get("type") not in ("ok", "info"):
-        raise HistoryError("a transaction of Elle has a :process, a :type and its steps as :value", path, line)
+        raise HistoryError("an Elle transaction needs a :process, a :type and its steps as :value", path, line)
     return {name: event[name] for name in ("process", "type", "value", "index", "time") if name in event} | {"f": "txn"}
 
 

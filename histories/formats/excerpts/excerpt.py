@@ -22,5 +22,5 @@ def require_whole(path: str, text: str, line: int = 1) -> None:
     """Raises `HistoryError` if dots outside of strings and comments show that somebody shortened this EDN."""
     for token in _TOKENS.finditer(text):
         if token[1]:
-            why = f"`{token[1]}` stands for something that was left out: give the whole history"
+            why = f"`{token[1]}` marks omitted data: provide the complete history"
             raise HistoryError(why, path, line + text.count("\n", 0, token.start()))

@@ -62,7 +62,7 @@ def _partitions(path: str, text: str) -> list[_Partition]:
     except (ValueError, msgspec.ValidationError):
         partitions = []
     if not any(each.history for each in partitions):
-        raise HistoryError("a page of HTML without the operations that Porcupine writes: name the history", path)
+        raise HistoryError("this HTML page is not a Porcupine visualization: specify a history file", path)
     return partitions
 
 
@@ -78,7 +78,7 @@ def _call(path: str, one: _Operation) -> tuple[str, list[Any], list[Any]]:
 
 
 def _unknown(path: str, one: _Operation) -> HistoryError:
-    why = f"the description {shorten(one.description)!r} is not like `get('k') -> 'a'`"
+    why = f"the description {shorten(one.description)!r} does not have the form `get('k') -> 'a'`"
     return HistoryError(f"{why}: save the operations themselves with json.Marshal", path)
 
 

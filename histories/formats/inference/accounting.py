@@ -29,7 +29,7 @@ from .survey import TESTING
 from .unnamed_outcomes import as_outcome, is_surely_outcome
 from .unnamed_values import as_value, fills_answers, fit_as_answer, lacks_answers
 
-_LABELS: Final = {"none": "no meaning", "swapped": "whether a cas swapped"}
+_LABELS: Final = {"none": "irrelevant", "swapped": "whether a cas swapped"}
 
 
 def account_for_the_rest(sample: Sample) -> None:

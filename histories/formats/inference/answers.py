@@ -24,7 +24,7 @@ from .survey import FEW, TESTING, Survey, known_text
 _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
 """Answers other than texts that may be words. The numbers also stand for false and true."""
 
-_SPELLED: Final = Doubt("written values inside other text", "record the answers as the values that were read")
+_SPELLED: Final = Doubt("written values inside other text", "record only the value that each read returned")
 
 _OPTIONS_OF_SET: Final = words("nx xx get ex px exat pxat keepttl ifeq")
 _OPTION: Final = Doubt("an option of the command", "record only the value, under a name such as SETNX or GETSET")
@@ -80,9 +80,9 @@ def _require_inputs(survey: Survey) -> None:
     writes = [] if draft.is_given("input") or has_only_tags else survey.named(WRITING)
     is_lost = writes and not any(any(survey.of(f, survey.columns.input, ok=False)) for f in writes)
     if is_lost and all(known_meaning(each) for f in writes for each in survey.said[f]):
-        why = "every write writes null: say which field has the value, as in --fields input=NAME"
+        why = "every write writes null: specify the value field, as in --fields input=NAME"
         unused = ", ".join(draft.having("none"))
-        raise HistoryError(f"{why} (these have no meaning yet: {unused})" if unused else why)
+        raise HistoryError(f"{why} (unmapped fields: {unused})" if unused else why)
 
 
 def _ask_about_options(survey: Survey) -> None:
@@ -266,7 +266,7 @@ def _unused_arguments(survey: Survey, f: str) -> None:
         given for given, *others in rows if not is_blank(given) and type(given) is not tuple and given not in others
     }
     if len(found) > 1 or (survey.names[f] == "delete" and any(found - survey.placeholders)):
-        choices = {"nothing that matters": field_option("input", *draft.having("input"))}
+        choices = {"irrelevant": field_option("input", *draft.having("input"))}
         draft.ask(f"what the input of {f} is", choices, UNUSED_ARGUMENT)
 
 

@@ -84,7 +84,7 @@ def _ask_about_the_rest(sample: Sample, field: Field, keys: int) -> None:
     if others := [name for name in sorted(rest) if name not in draft.having("ifabsent", "ifmatch", "none")]:
         draft.give("none", *others)
         subject = f"what `{min(rest[others[0]])}` in `{field.name}` is"
-        draft.ask(subject, {"nothing that matters": field_option("none", *others)}, UNUSED_ARGUMENT)
+        draft.ask(subject, {"irrelevant": field_option("none", *others)}, UNUSED_ARGUMENT)
 
 
 def _other_keys(sample: Sample, field: Field) -> list[str]:

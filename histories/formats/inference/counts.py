@@ -11,7 +11,7 @@ _COUNTED: Final = {
     "add": "whether the element was new",
     "put": "whether the key was new",
     "write": "whether the key was new",
-    "delete": "whether the key was there",
+    "delete": "whether the key existed",
     **dict.fromkeys(("append", "enqueue", "push"), "the new length"),
 }
 _OF_REDIS: Final = words("sadd hset rpush del hdel")
@@ -23,14 +23,14 @@ def counts_in_answers(survey: Survey, f: str) -> None:
     if kind not in _COUNTED or (survey.is_sum(f) and stems(f)[0] not in _OF_REDIS):
         return
     given = draft.given_meaning(f, ALL, anywhere=False)
-    subject, key = f"what the answers of {f} tell", ("answers", f"{word(f)}:{ALL}")
+    subject, key = f"what the responses to {f} mean", ("answers", f"{word(f)}:{ALL}")
     numbers = {each for each in survey.said[f] if isinstance(each, int)}
     if given is None and _may_count(survey, f, numbers) and not any(draft.given_meaning(f, word(n)) for n in numbers):
-        choices = {"only that it was done": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
+        choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT}}
         draft.questions[subject], given = Question(subject, choices, only_adds=True), "ok"
     elif given is None and kind == "delete" and survey.said[f] == {"DELETED"}:  # memcached has another word otherwise
         said = ("answers", f"{word(f)}:DELETED")
-        choices = {"only that it was done": {key: "ok"}, _COUNTED[kind]: {key: COUNT, said: "1"}}
+        choices = {"only success": {key: "ok"}, _COUNTED[kind]: {key: COUNT, said: "1"}}
         draft.questions[subject] = Question(subject, choices, only_adds=True)
     if given in ("ok", COUNT):
         draft.answers.setdefault(f, {})[ALL] = given

@@ -27,7 +27,7 @@ def ask_about_deletes(survey: Survey) -> None:
             continue
         telling = dict.fromkeys((*usual, *["false"] * bool(endings)), "false")  # such an ending answers false
         choices = {
-            "they are done whatever was there": usual,
+            "success, whether or not the key existed": usual,
             f"`{min(usual)}` found nothing": telling,
             "and the others found a value": telling | {ALL: "true"},
         }
@@ -35,7 +35,7 @@ def ask_about_deletes(survey: Survey) -> None:
             label: {("answers", f"{word(f)}:{said}"): meant for said, meant in words.items()}
             for label, words in choices.items()
         }
-        draft.ask(f"what the answers of {f} tell", options)
+        draft.ask(f"what the responses to {f} mean", options)
 
 
 def _says_absent(survey: Survey, f: str, answer: Any) -> bool:

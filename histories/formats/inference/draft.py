@@ -7,7 +7,7 @@ from ...reading import ALL, ECHO, MEANINGS, OWN, OWN_MODEL, Doubt, Options, Ques
 from ..vocabulary import READING, VAGUE, WRITING, known_meaning, operation, set_operations
 
 UNUSED_ARGUMENT: Final = Doubt(
-    "an argument that matters", "no bundled model has it: judge the file by your own, with --model module:NAME"
+    "an argument that matters", "no bundled model supports it: use a custom model with --model module:NAME"
 )
 
 _SHARED: Final = ("rounded", "retry")
@@ -140,8 +140,8 @@ class Draft:
         if len(meanings) == 1 and not doubt:
             return meanings[0]
         key, subject = (f"{word(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
-        of_all = f"what {f} answers" if "previous" in meanings else f"how the answers of {f} are spelled"
-        subject = {ALL: of_all, ECHO: f"why {f} answers its input"}.get(said, subject)
+        of_all = f"what {f} returns" if "previous" in meanings else f"how the responses to {f} are encoded"
+        subject = {ALL: of_all, ECHO: f"why {f} returns its input"}.get(said, subject)
         choices = {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}
         only_excuses = [*meanings] == ["false", "info"] and not doubt  # an unknown outcome allows a refusal too
         self.questions.setdefault(subject, Question(subject, choices, doubt, only_excuses))

@@ -86,7 +86,7 @@ def _unexplained_parts_of_urls(sample: Sample) -> None:
         parts |= {url.path for url in urls if url.ends_with_operation and url.path.rpartition("/")[0] in paths}
         if parts:
             meaning = "key" if keys else "none"
-            choices = {"nothing that matters": field_option(meaning, field.name)}
+            choices = {"irrelevant": field_option(meaning, field.name)}
             draft.ask(f"what `{min(parts)}` in `{field.name}` is", choices, _IN_URL)
 
 

@@ -29,7 +29,7 @@ class Intervals:
 
     def missing(self, what: str, option: str) -> HistoryError:
         """The error for a file in which no field has a needed meaning."""
-        why = f"no field says {what}: say which, as in --fields {option} (there are {', '.join(self.columns)})"
+        why = f"cannot find a field for {what}: pass --fields {option} (available fields: {', '.join(self.columns)})"
         return HistoryError(why, self.table.source.path)
 
     def candidates(self, meaning: str, fits: Callable[[str], object]) -> list[str]:

@@ -28,7 +28,7 @@ def infer_layout(draft: Draft, table: Table) -> None:
     infer_function_field(draft, search.columns)
     f = functions_of(draft.reading(), table)
     if not any(f):
-        raise search.missing("what was done", "f=NAME")
+        raise search.missing("the operation name", "f=NAME")
     rows = [row for row, name in enumerate(f) if name][:SAMPLE]
     is_whole = bool(draft.having("call", "return")) or table.format == "paired"
     are_events = bool(draft.having("type")) and not is_whole
@@ -43,7 +43,7 @@ def infer_layout(draft: Draft, table: Table) -> None:
         return  # `--fields call=` says that the lines are the order
     for field in named("call", search.columns)[:1]:
         _blame_times(table, field, rows)
-    error = search.missing("when operations began and ended", "call=NAME,return=NAME, or for events type=NAME")
+    error = search.missing("the start and end times", "call=NAME,return=NAME, or for events type=NAME")
     raise NoTimesError(error.reason, error.path)
 
 
@@ -58,10 +58,10 @@ def require_readable_times(draft: Draft, table: Table) -> None:
     for field in () if found else names:
         cells = enumerate(table.column(field)[:SAMPLE])
         for row, cell in ((row, cell) for row, cell in cells if re.search(r"\d", str(cell)) and not is_time(cell)):
-            why = f"`{field}` is {cell!r}, which is no time that is known"
+            why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
             if not draft.invocations and len(names) + len(draft.having(*_TIMES)) > 1:
-                raise table.blame(row, f"{why}: {_WRITE_TIMES}, or say --fields none={field}")
-            table.source.warnings.append(f"{why}, so the lines give the order")
+                raise table.blame(row, f"{why}: {_WRITE_TIMES}, or pass --fields none={field}")
+            table.source.warnings.append(f"{why}, so line order is used")
             break
 
 
@@ -75,7 +75,7 @@ def _refuse_days(draft: Draft, table: Table) -> None:
         unit = UNITS[draft.units.get("duration", "ns")] / UNITS["s"]
         if max(days) - min(days) < unit * max((each for each in durations if type(each) in (int, float)), default=0):
             option = f"{'call' if draft.having('call') else 'return'}={clocks[0]}:s"
-            advice = f"write dates as in 2024-05-31T12:00:00.5Z, or say --fields {option} if these are seconds"
+            advice = f"write dates as in 2024-05-31T12:00:00.5Z, or pass --fields {option} if these are seconds"
             raise table.blame(0, f"`{clocks[0]}` may count days, as in a spreadsheet: {advice}")
 
 
@@ -86,11 +86,11 @@ def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
     cells = dict(zip(rows, picked(table.column(field), rows), strict=True))
     for row, cell in cells.items():
         if cell and not is_time(cell):
-            why = f"`{field}` is {cell!r}, which is no time that is known"
+            why = f"`{field}` is {cell!r}, which is not a recognized timestamp"
             raise table.blame(row, f"{why}: {_WRITE_TIMES}")
     empty = [row for row, cell in cells.items() if cell is None]
     if 0 < 2 * len(empty) < len(rows):
-        raise table.blame(empty[0], f"`{field}` is empty: write the time at which the operation began")
+        raise table.blame(empty[0], f"`{field}` is empty: record the operation's start time")
 
 
 def take_options(draft: Draft, table: Table) -> None:
@@ -105,7 +105,7 @@ def take_options(draft: Draft, table: Table) -> None:
         for field in [text] if text in table else filter(None, text.split("+")):
             alike = [field] if field in table else [f for f in table.raw if normal(f) == (normal(field)[0], "")]
             if not alike:
-                why = f"--fields {meaning}={field}: no record has that field; there are {', '.join(table.raw)}"
+                why = f"--fields {meaning}={field}: no record has that field; available fields: {', '.join(table.raw)}"
                 raise HistoryError(why, table.source.path)
             if field not in table and normal(field)[1]:  # `duration=latency_ms` adds a unit to `latency`
                 draft.units[meaning] = normal(field)[1]

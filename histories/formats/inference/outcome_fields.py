@@ -39,7 +39,7 @@ def refusals_in_a_flag(sample: Sample) -> None:
     rows = zip(sample.kinds, flag.answered, sample.having("error", "unknown", "output").answered, strict=True)
     refused = {kind for kind, said, more in rows if said is False and more is None}
     if refused & TESTING and not refused & {"write", "put"}:
-        subject = f"what false in `{flag.name}` tells"
+        subject = f"what false in `{flag.name}` means"
         choices = {
             "a failure": field_option("swapped"),
             "the condition did not hold": field_option("swapped", flag.name),

@@ -22,7 +22,8 @@ from .signs import types
 _ARGUMENTS: Final = words("ttl size len length revision etag")
 """Names that say nothing to a bundled model, but may to another."""
 _FURTHER: Final = Doubt(
-    "an argument or an answer", "record all arguments in one field and the whole answer in another, as lists or objects"
+    "an argument or a response",
+    "record all arguments in one field and the whole response in another, as lists or objects",
 )
 
 
@@ -47,7 +48,7 @@ def infer_own_answers(draft: Draft, history: History) -> None:
                 lost.append(("answers", f"{word(f)}:{said}"))
     if lost:
         subject = f"what `{lost[0][1]}` means"
-        choices = {"an answer": dict.fromkeys(lost, "value"), "outcome unknown": dict.fromkeys(lost, "info")}
+        choices = {"a response": dict.fromkeys(lost, "value"), "outcome unknown": dict.fromkeys(lost, "info")}
         draft.questions[subject] = Question(subject, choices, only_excuses=True)
 
 
@@ -120,7 +121,7 @@ def _other_fields(sample: Sample) -> None:
         doubt = None if meanings else _FURTHER
         meanings = ["none", *meanings] if is_everywhere and "output" in meanings else [*meanings, "none"]
         choices = {
-            "no meaning" if each == "none" else f"the {each}": field_option(each, *draft.having(each), field.name)
+            "irrelevant" if each == "none" else f"the {each}": field_option(each, *draft.having(each), field.name)
             for each in meanings
         }
         draft.ask(f"what `{field.name}` is", choices, doubt)

@@ -27,7 +27,7 @@ class Pairing:
         draft, given = self.draft, "+".join(self.draft.having("client"))
         clients = [] if draft.is_given("client") else first(CLIENT_RULES, self) or []
         if not self.ids and self.is_sure and not clients and not given:
-            raise self.search.missing("who did what", "client=NAME")
+            raise self.search.missing("the client", "client=NAME")
         if not self.ids and not self.is_sure and not (self.pairs(given) if given else clients):
             return False
         draft.choose("which field is the client", [{"client": each} for each in clients])

@@ -38,7 +38,7 @@ def _infer_parts(sample: Sample, *, is_last: bool) -> None:
         draft.choose(f"which field of a {kind} is which", choices)
         if not choices and is_last:
             option = ",".join(f"{meaning}=NAME" for meaning in PARTS[kind])
-            why = f"the input of {kind} must be the list [{', '.join(PARTS[kind])}], or fields: say --fields {option}"
+            why = f"the input of {kind} must be the list [{', '.join(PARTS[kind])}], or fields: pass --fields {option}"
             raise sample.table.blame(sample.layout.asked[sample.kind_rows[kind][0]], why)
 
 

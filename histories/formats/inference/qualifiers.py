@@ -12,9 +12,9 @@ from .rules import any_holds
 from .sample import Field, Sample
 
 CONDITION: Final = Doubt(
-    "a condition of writes", "name it in --fields as ifmatch or ifabsent, or record such writes as a cas"
+    "a write condition", "map it to ifmatch or ifabsent with --fields, or record such writes as a cas"
 )
-TRANSACTION: Final = Doubt("the id of a transaction", "name it with --fields txn=FIELD")
+TRANSACTION: Final = Doubt("a transaction id", "name it with --fields txn=FIELD")
 
 _LOCKING: Final = words("acquire release")
 

@@ -53,13 +53,13 @@ def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
             while isinstance(form, edn.Tagged):
                 form = form.form
             if not isinstance(form, dict):
-                raise HistoryError("an operation is no map", source.path, number)
+                raise HistoryError("an operation must be a map", source.path, number)
             yield number, form
     except edn.CutOffError as error:
         if error.begun <= text.rstrip().count("\n"):
             raise  # not the last line is torn but an earlier one, and all that follows seems to be part of it
         source.torn = error
-        source.warnings.append(f"the file is torn on line {error.line}, its end was left out: {error.reason}")
+        source.warnings.append(f"the file is truncated at line {error.line}, and the rest was ignored: {error.reason}")
 
 
 def _is_op(fields: dict[str, Any]) -> bool:
@@ -87,7 +87,7 @@ def write(history: History) -> bytes:
     try:
         return "".join(f"{{{', '.join(map(_entry, each, each.values()))}}}\n" for each in maps).encode()
     except UnicodeEncodeError:
-        raise HistoryError("a string holds half of a surrogate pair, which is not text: replace it") from None
+        raise HistoryError("a string contains an unpaired Unicode surrogate: replace it") from None
     except ValueError:
         raise HistoryError("an integer has more than 4300 digits: use a string") from None
 

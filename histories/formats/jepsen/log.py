@@ -37,7 +37,7 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
             if found := LINE.search(line):
                 ops[source.number] = _op(*found.groups())
             elif _ALMOST.search(line):
-                raise HistoryError("an operation is `process :type :f value`")
+                raise HistoryError("an operation must have the form `process :type :f value`")
             elif line.strip():
                 others.append(source.number)
     except HistoryError as error:  # `_op` knows no lines, so that its results can be kept
@@ -46,11 +46,11 @@ def read(path: str, data: bytes, *, for_own_model: bool = False) -> History:
         if (found := LINE.search(last)) and found[5]:
             ops[len(lines) + 1] = _op(*found.groups())
     if last.strip() and len(lines) + 1 not in ops:
-        source.warnings.append(f"line {len(lines) + 1}, the last, is torn and was left out")
+        source.warnings.append(f"line {len(lines) + 1}, the last, is truncated and was ignored")
     elif _MAY_GO_ON.search(last):
-        source.warnings.append(f"line {len(lines) + 1}, the last, has no end: its value may have been cut off")
+        source.warnings.append(f"line {len(lines) + 1}, the last, has no newline: its value may be truncated")
     if not ops:
-        raise HistoryError("no line is an operation, `process :type :f value`", path)
+        raise HistoryError("found no operations of the form `process :type :f value`", path)
     source.warnings += left_out(others)
     table = Table(source, (each for source.number, each in ops.items()), "jepsen-log")
     return history_of(table, for_own_model=for_own_model)

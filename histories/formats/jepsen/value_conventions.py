@@ -166,8 +166,8 @@ def _on_every_key(history: History) -> History:
     keys = [key for key in history.by_key() if key is not None]
     keyless = [op for op in history.by_key()[None] if op.outcome != "fail" and (op.f, op.output) not in _SILENT]
     if len(keys) * len(keyless) > MOST:
-        why = f"{len(keyless)} operations have no key, and each would be on every one of {len(keys)} keys"
-        raise HistoryError(f"{why}: leave them out, or write their keys")
+        why = f"{len(keyless)} operations have no key, and each would apply to all {len(keys)} keys"
+        raise HistoryError(f"{why}: remove them, or record their keys")
     numbers, processes = count(len(history)), count(1 + max(history.columns.process))
     copies = {each.index: [(next(numbers), next(processes), key) for key in keys] for each in keyless}
 
@@ -178,7 +178,7 @@ def _on_every_key(history: History) -> History:
             copy = replace(event, operation=number, process=process)
             events.append(replace(copy, key=key) if isinstance(copy, Invocation) else copy)
         events += [event] if own is None else []
-    why = f"operations without a key belong to every key: {len(keyless)}, each is there {len(keys)} times"
+    why = f"operations without a key apply to every key: {len(keyless)}, each copied {len(keys)} times"
     return History.from_events(events, (*history.warnings, why)) if keyless else history
 
 

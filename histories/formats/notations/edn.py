@@ -127,14 +127,14 @@ class _Reader:
                 elif word == closing:
                     return
                 elif word in ("", ")", "]", "}"):
-                    raise ValueError(f"{closing or 'a form'} is missing" if closing != "" else f"{word} closes nothing")
+                    raise ValueError(f"{closing or 'a form'} is missing" if closing != "" else f"unmatched {word}")
                 elif depth > MAX_DEPTH:
                     raise ValueError(f"nested deeper than {MAX_DEPTH}")
                 elif self.spreads and not depth and word in ("(", "["):
                     self.spreads = False
                     yield from self.until(_CLOSES[word])
                     for _ in self.until(""):
-                        raise self.fault("something follows the end of the operations", self.begin)
+                        raise self.fault("unexpected data after the operations", self.begin)
                 elif word in _CLOSES:
                     yield _collection(word, [*self.until(_CLOSES[word], depth + 1)])
                 elif word == "#_":
@@ -182,7 +182,7 @@ def _hashable(form: Form) -> Form:
 def _tagged(tag: str, form: Form) -> Form:
     """The form with that tag. The keywords of `#:db{:id 1, :_/n 2, :a/b 3}` are `:db/id`, `:n` and `:a/b`."""
     if not re.fullmatch(r"#(?:[^\W\d_].*|:[^\W\d][^/:]*)", tag):
-        raise ValueError(f"{shorten(tag)} is no tag")
+        raise ValueError(f"{shorten(tag)} is not a valid tag")
     if not tag.startswith("#:"):
         return Tagged(tag, form)
     if not isinstance(form, dict):
@@ -213,7 +213,7 @@ def _atom(token: str) -> Form:
         return _string(token)
     if begin == "\\":
         if not (token[1:] in _CHARACTERS or re.fullmatch(r"\S|u[0-9a-fA-F]{4}", token[1:])):
-            raise ValueError(f"\\{shorten(token[1:])} is no character")
+            raise ValueError(f"\\{shorten(token[1:])} is not a valid character")
         return _CHARACTERS.get(token[1:]) or (_string(f'"{token}"') if token[2:] else token[1])
     if token == ":":
         raise ValueError("a colon without a name")
@@ -227,18 +227,18 @@ def _number(token: str) -> Form:
     if number and (number["ratio"] or number["exact"]):
         return str(Fraction(token) if number["ratio"] else Decimal(token[:-1]))
     if not number or math.isinf(float(token)):
-        raise ValueError(f"{shorten(token)} is no number, or too large")
+        raise ValueError(f"{shorten(token)} is not a number, or is too large")
     return float(token)
 
 
 def _string(token: str) -> str:
     """The text without quotation marks and escapes. Pairs of surrogates, as Java has them, are joined."""
     if not _STRING.fullmatch(token):
-        raise ValueError(f"the string {shorten(token)} has no end, or an unknown escape")
+        raise ValueError(f"the string {shorten(token)} is unterminated or has an unknown escape")
     if "\\" not in token:
         return token[1:-1]
     halves = token[1:-1].encode("raw_unicode_escape").decode("unicode_escape")
     try:
         return halves.encode("utf-16", "surrogatepass").decode("utf-16")
     except UnicodeDecodeError:
-        raise ValueError("a string holds half of a surrogate pair, which is not text") from None
+        raise ValueError("a string contains an unpaired Unicode surrogate") from None

@@ -56,7 +56,7 @@ def record_of(fields: dict[Any, Any]) -> dict[str, Any]:
         try:
             found["value"] = msgspec.convert(event | {"time": 0, "targets": event["targets"] or ()}, NemesisEvent)
         except msgspec.ValidationError as error:
-            raise HistoryError(f"what the nemesis did makes no sense: {error}") from None
+            raise HistoryError(f"invalid nemesis event: {error}") from None
     return found
 
 

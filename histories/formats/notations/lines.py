@@ -70,7 +70,7 @@ class Source:
         if not is_torn:
             raise self.blame(why) from None
         self.torn = self.blame(why)
-        self.warnings.append(f"line {self.number}, the last, is torn and was left out: {why}")
+        self.warnings.append(f"line {self.number}, the last, is truncated and was ignored: {why}")
 
     def blame(self, reason: str) -> HistoryError:
         """An error with this reason, which names the file and the line that is being read."""
@@ -79,12 +79,12 @@ class Source:
 
 def left_out(lines: list[int]) -> list[str]:
     """The warning that these lines hold no operations, if there are any."""
-    return [f"lines that are no operations were left out: {len(lines)}, the first is {each}" for each in lines[:1]]
+    return [f"lines that are not operations were ignored: {len(lines)}, the first is {each}" for each in lines[:1]]
 
 
 def connect_errors(count: int) -> list[str]:
     """The warning that this many lines of type `connect-error` were left out, if any were."""
-    return [f"{count} connect-error lines are no operations and were left out"] if count else []
+    return [f"{count} connect-error lines are not operations and were ignored"] if count else []
 
 
 def shorten(token: str) -> str:
@@ -106,7 +106,7 @@ def describe(error: Exception, data: bytes) -> str:
     if isinstance(error, RecursionError):
         return "nested too deeply"
     if not data.strip(b"\0"):
-        return "not JSON: zeros, as a power cut leaves them in place of lines"
+        return "not JSON: NUL bytes, possibly left by a power failure"
     if isinstance(error, msgspec.ValidationError):
         sentence, _, field = str(error).removeprefix("Object contains ").removeprefix("Object ").partition(" - at `$")
         return f"field `{field.lstrip('.')}: {sentence}" if field else sentence

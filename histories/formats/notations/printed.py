@@ -65,7 +65,7 @@ def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
             fields[name] = f"{fields[name]} {token['word']}"
         else:
             fields[name], at = _value(text, token, sign)
-    raise ValueError("the record has no end")
+    raise ValueError("the record is unterminated")
 
 
 def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:

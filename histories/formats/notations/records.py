@@ -153,7 +153,7 @@ def _of_json(source: Source, text: str) -> Iterator[Record]:
         return
     for name, records in lists:
         if not _CLIENT.fullmatch(name) or any("client" in suggested(field) for field in records[0]):
-            advice = "write them into one, and what tells them apart into each"
+            advice = "merge them into one list, with a field that distinguishes them"
             raise source.blame(f"records are in several lists ({', '.join(name for name, _ in lists)}): {advice}")
         yield from ({"client": name, **record} for record in records)
 
@@ -190,7 +190,7 @@ def _documents(source: Source, text: str, at: int) -> Iterator[Record]:
         elif _are(dict, found):
             yield from ({"client": place, **each} for each in found)
         else:
-            raise source.blame(f"{shorten(json.dumps(found))} is no object with fields")
+            raise source.blame(f"{shorten(json.dumps(found))} is not an object with fields")
         place += 1
     if in_array:
         raise source.blame(CUT_OFF)
@@ -240,6 +240,8 @@ def _of_yaml(source: Source, text: str) -> Iterator[Record]:
             lists = [[] if document is None else document if isinstance(document, list) else [document]]
         for record in chain.from_iterable(lists):
             if not isinstance(record, dict):
-                raise source.blame(f"{shorten(json.dumps(record))}, in the list of operations, is no map with fields")
+                raise source.blame(
+                    f"{shorten(json.dumps(record))}, in the list of operations, is not a map with fields"
+                )
             source.number = lines[id(record)]
             yield record

@@ -94,7 +94,7 @@ def rows(source: Source, text: str) -> Iterator[Record]:
                 yield nested(record) if has_inner else record
             source.number = first + 1 + reader.line_num
     except csv.Error as error:
-        raise source.blame(f"no table: {error}: close each quotation mark in this row") from None
+        raise source.blame(f"malformed table: {error}: close each quotation mark in this row") from None
     source.warnings += left_out(comments)
 
 
@@ -128,7 +128,7 @@ def _has_record(source: Source, row: list[str], width: int, delimiter: str) -> b
     if not "".join(cells).strip("-:+") or (len(row) < width and _FOOTER.match(row[0])):
         return False
     if any(cells[width:]) or (delimiter == " " and sum(map(bool, row)) < width):
-        raise source.blame(f"{len(row)} cells, but the header names {width}: quote what has a {delimiter!r}")
+        raise source.blame(f"{len(row)} cells, but the header has {width}: quote cells that contain {delimiter!r}")
     return True
 
 

@@ -81,7 +81,7 @@ def unit_of(times: Collection[Any]) -> str:
     """
     hours = [int(hour[1]) for time in times if isinstance(time, str) and (hour := re.match(r"(\d\d?):", time))]
     if any(earlier - later > 12 for earlier, later in pairwise(hours)):
-        raise HistoryError("the times go past midnight, and have no date: write one before them")
+        raise HistoryError("the timestamps cross midnight but have no date: add one")
     numbers = [time for time in map(_number, times) if isinstance(time, int | float) and abs(time) < 2**64] or [0]
     is_whole = max(numbers) >= 10**11 and not any(time % 1 for time in numbers)  # no seconds, even with a point
     has_fractions = float in map(type, numbers) and not is_whole
@@ -106,9 +106,9 @@ def nanoseconds(time: Any, unit: int) -> int:
     elif isinstance(time, str):
         found = span(time, unit) if _SPAN.fullmatch(time) else _of_date(time)
     else:
-        raise HistoryError(f"{time!r} is no time")
+        raise HistoryError(f"{time!r} is not a timestamp")
     if not -(2**63) <= found < 2**63:
-        raise HistoryError(f"the time {time} has more than 64 bits")
+        raise HistoryError(f"the time {time} does not fit in 64 bits")
     return found
 
 
@@ -152,16 +152,16 @@ def _last_digit(time: Any, unit: int) -> int:
 
 def _of_date(text: str) -> int:
     if ROUNDED.fullmatch(text):
-        raise HistoryError(f"{text} has lost its digits in a spreadsheet: show the times as numbers, and save it again")
+        raise HistoryError(f"{text} was rounded by a spreadsheet: format the times as numbers and save the file again")
     if _EITHER.fullmatch(text):
-        raise HistoryError(f"{text!r}: is the day first, or the month? Write dates as in 2024-05-31 12:00:00")
+        raise HistoryError(f"{text!r} has an ambiguous day and month: write dates as in 2024-05-31 12:00:00")
     if not (parts := _DATE.fullmatch(text.upper())):
-        raise HistoryError(f"{text!r} is no time")
+        raise HistoryError(f"{text!r} is not a timestamp")
     date, hour, minute, second, fraction, half, zone = parts.groups(default="")
     year, month, day = date.split(".")[::-1] if "." in date else (date or "1970-1-1").replace("/", "-").split("-")
     hours = int(hour) % 12 + 12 * (half == "PM") if half else int(hour)
     try:
         moment = datetime.fromisoformat(f"{year}-{month:0>2}-{day:0>2}T{hours:02}:{minute}{zone or 'Z'}")
     except ValueError as error:
-        raise HistoryError(f"{text!r} is no time: {error}") from None
+        raise HistoryError(f"{text!r} is not a timestamp: {error}") from None
     return (int(moment.timestamp()) + int(second or 0)) * SECOND + int(fraction.ljust(9, "0"))

@@ -58,7 +58,7 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
                 continue
             source.number = event.start_mark.line + 1 if event.start_mark else 0
             if isinstance(event, yaml.AliasEvent):
-                raise source.blame("YAML with aliases is not read: write each value out, or save the history as JSON")
+                raise source.blame("YAML aliases are not supported: expand them, or save the history as JSON")
             if isinstance(event, yaml.CollectionStartEvent):
                 if len(begun) >= MAX_DEPTH:
                     raise source.blame(f"nested deeper than {MAX_DEPTH}: use flatter values")

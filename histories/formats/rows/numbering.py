@@ -17,7 +17,7 @@ from ...operation import Value, is_of_lock
 from ...value import ATOMS, to_value
 
 AFTER_UNKNOWN: Final = "after one of unknown outcome"
-FRESH_PROCESSES: Final = "went onto fresh processes"
+FRESH_PROCESSES: Final = "were assigned to new processes"
 
 
 def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:

@@ -54,13 +54,13 @@ def first_field(draft: Draft, meaning: str) -> Any:
 
 def _why_unknown(text: object, record: Record) -> str:
     if text is None and "initial" in record:
-        return "give the first values of a log of statements with --initial"
+        return "use --initial to specify the initial values of a statement log"
     if re.match(r"(?i)\s*rollback\b.*\bto\b", str(text)):
-        return "a rollback to a savepoint is not read: leave it out of the log, with the statements that it undoes"
+        return "rollback to a savepoint is not supported: remove it and the statements that it undoes from the log"
     if re.match(r"(?i)\s*(?:savepoint|release)\s", str(text)):
-        return "savepoints are not read: if nothing is rolled back to one, say --f savepoint=none,release=none"
+        return "savepoints are not supported: if nothing is rolled back to one, pass --f savepoint=none,release=none"
     known = "begin, commit, rollback, read, write, append, delete or scan, or none if it changes no row"
-    return f"{str(text)[:40]!r} is no statement that is known: say with --f whether it is {known}"
+    return f"unknown statement {str(text)[:40]!r}: use --f to map it to {known}"
 
 
 def _calls(log: Log, draft: Draft) -> tuple[Iterator[_Call], Labels]:

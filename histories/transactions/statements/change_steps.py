@@ -26,10 +26,10 @@ from .read_steps import Found, Reads
 from .statement import READ, WRITE
 from .table import PRESENT, Key, Row, Table
 
-UNEVEN_BATCH: Final = "the answer does not show what each set of parameters changed: record them one by one"
+UNEVEN_BATCH: Final = "the response does not show what each set of parameters changed: record them one by one"
 _CONSTRAINT: Final = r"""(?:constraint failed: |constraint "|for key ')([\w.]+)"""
 """The column or the index that an error of SQLite, PostgreSQL or MariaDB names."""
-_UNKNOWN_ROWS: Final = "the rows that this statement changed are not known: record those of `returning *`"
+_UNKNOWN_ROWS: Final = "the rows that this statement changed are unknown: record the result of `returning *`"
 
 
 class Changes:
@@ -76,7 +76,7 @@ class Changes:
         table, statement, count = self.table, execution.statement, execution.answer.count
         rows = [*execution.inserted()]
         if statement.outcome == "ok" and count not in (None, len(rows)) and not execution.rows:
-            raise HistoryError(f"this insert of {len(rows)} rows counts {count}: record its error")
+            raise HistoryError(f"this insert of {len(rows)} rows reports a row count of {count}: record its error")
         for row in rows:
             key, unknown = table.key_of(row), [name for name in (*table.key, *table.observed) if row[name] is None]
             if key is None or unknown:
@@ -169,9 +169,7 @@ class _RowUpdate:
             return steps + self._contradictions(self.key, cells) if self.returned else steps
         key = table.key_of(self.execution.assigned())
         if key is None:
-            raise HistoryError(
-                "this SQL is not read, because the new key is no constant: record a delete and an insert"
-            )
+            raise HistoryError("unsupported SQL (the new key is not a constant): record a delete and an insert")
         cells = {name: self._new(name) if name in assigned else self._from(name, Line()) for name in table.observed}
         return [*_deletes(table, self.key), *_new_row(table, key, cells), *self._contradictions(key, cells)]
 
@@ -227,5 +225,5 @@ def _deletes(table: Table, key: Key) -> list[Any]:
 
 
 def _unknown_value(column: str) -> HistoryError:
-    advice = f"give it as a constant, or record the rows of `returning {column}`"
+    advice = f"use a constant, or record the rows of `returning {column}`"
     return HistoryError(f"the value that this statement writes to the column {column} is not known: {advice}")

@@ -39,8 +39,8 @@ def require_exact_comparisons(executions: Sequence[Execution], blame: Blame, *, 
         written = spellings.get((name, _folded(text)), set())
         if (others := written - {text}) and (is_collated or text not in written):
             blame.statement = each.statement
-            advice = "spell each text in one way"
-            raise HistoryError(f"the collation of the column {name} may take {text!r} for {min(others)!r}: {advice}")
+            advice = "use one spelling for each string"
+            raise HistoryError(f"the collation of the column {name} may treat {text!r} as {min(others)!r}: {advice}")
 
 
 def _written_texts(executions: Sequence[Execution], blame: Blame) -> Iterator[tuple[str, str]]:

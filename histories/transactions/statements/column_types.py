@@ -54,7 +54,7 @@ def require_digits(column: str, values: Collection[Value]) -> None:
     texts = {*map(str, values)} if any(type(each) is str and len(each) > 15 for each in values) else ()
     exact = {Decimal(found[1]) for each in texts if (found := re.fullmatch(_DECIMAL, each))}
     if len({as_number(f"{each:f}") for each in exact}) < len(exact):
-        raise HistoryError(f"numbers in the column {column} differ only after 15 digits: use fewer, or whole numbers")
+        raise HistoryError(f"numbers in the column {column} differ only after 15 digits: use fewer, or integers")
 
 
 def is_mixed(kind: str | None, given: Collection[Value], returned: Collection[Value], *, is_ordered: bool) -> bool:
@@ -86,7 +86,7 @@ def undeclared_kind(column: str, given: Collection[Value], returned: Collection[
         return NUMBER
     if len(numbers) < len(given):
         advice = "begin the log with its `create table`"
-        raise HistoryError(f"the column {column} has texts that are equal as numbers, and may hold either: {advice}")
+        raise HistoryError(f"the column {column} has an unknown type and strings that are equal as numbers: {advice}")
     return None
 
 

@@ -96,7 +96,7 @@ def _maps_of_edn(source: Records) -> Iterator[Record]:
     maps = (each for form in forms for each in (form if isinstance(form, list | tuple) else (form,)))
     for source.number, form in enumerate(maps, 1):
         if not isinstance(form, dict):
-            raise source.blame("a statement is a map with fields")
+            raise source.blame("a statement must be a map with fields")
         yield {str(name): value for name, value in _as_json(form).items()}
 
 

@@ -46,14 +46,14 @@ class _Reader:
         """Set the outcome and the steps of a statement."""
         answer = self.answers.read(statement, has_input=statement.kind in (WRITE, APPEND))
         if is_select_without_table(statement, self.draft.options):  # or a name such as `select for update`
-            raise HistoryError(f"say with --f whether {statement.text[:40]!r} is a read, a scan or none")
+            raise HistoryError(f"use --f to specify whether {statement.text[:40]!r} is a read, a scan or none")
         if statement.kind not in STEPS:
             return
         is_query = statement.kind in (READ, SCAN)
         steps = [self._query(statement, answer)] if is_query else [*self._change(statement, answer)]
         if self.has_tables:
             if any(f == SCAN for f, _, _ in steps):
-                raise HistoryError("scans are read for one table: make the table a part of keys and bounds")
+                raise HistoryError("scans support only one table: include the table name in keys and bounds")
             table = self._cell(statement, "table")
             steps = [(f, (table, key), value) for f, key, value in steps]
             statement.duplicate = None if statement.duplicate is None else (table, statement.duplicate)
@@ -77,7 +77,7 @@ class _Reader:
     def _key(self, statement: Statement) -> Value:
         key = self._key_and_value(statement)[0]
         if key is None:
-            raise HistoryError(f"this {statement.text} has no key: name the field of keys with --fields key=FIELD")
+            raise HistoryError(f"this {statement.text} has no key: specify the key field with --fields key=FIELD")
         if self._cell(statement, "where"):
             advice = "record a scan, and a step for each row that it changed"
             raise HistoryError(f"this {statement.text} has a predicate: {advice}")
@@ -85,7 +85,7 @@ class _Reader:
 
     def _query(self, statement: Statement, answer: Answer) -> Any:
         if not self.draft.having("output", "value", "rows"):
-            raise HistoryError("no field has the results of reads: name it with --fields output=FIELD")
+            raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
         result = None if self._cell(statement, "found") is False else value_of(answer.result)
         if answer.count and result is None:
             raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
@@ -100,7 +100,7 @@ class _Reader:
         key, where = value_of(decoded(self._cell(statement, "key"))), self._cell(statement, "where")
         low, high = self._cell(statement, "low"), self._cell(statement, "high")
         if not isinstance(key, tuple) and key is not None and not self.draft.having("high"):
-            raise HistoryError("a scan has [LOW, HIGH] as its key, or the fields low and high")
+            raise HistoryError("a scan needs [LOW, HIGH] as its key, or the fields low and high")
         if self._cell(statement, "input") is not None:
             raise HistoryError("this scan has arguments: record its bounds in the fields low and high")
         bounds = key if isinstance(key, tuple) else (key if low is None else low, high)
@@ -110,7 +110,7 @@ class _Reader:
         """The steps of a write, an append or a delete. Its count says whether it found a row."""
         kind, key = statement.kind, self._key(statement)
         if kind != DELETE and not self.draft.having("input", "value"):
-            raise HistoryError("no field has the values of writes: name it with --fields input=FIELD")
+            raise HistoryError("cannot find the field with written values: specify it with --fields input=FIELD")
         value = None if kind == DELETE else self._key_and_value(statement)[1]
         if kind == DELETE and answer.result:
             raise HistoryError("this delete has a result: record the value that it returned as a read before it")

@@ -21,7 +21,7 @@ _TIMES: Final = frozenset(("time", "call", "return", "duration"))
 _REMARKS: Final = _TIMES | {"f", "client", "node", "id", "index", "remark"}
 
 _MEANS_MORE: Final = Doubt(
-    "a part of the statement or of its answer",
+    "a part of the statement or of its response",
     "name it in --fields as outcome, error, rows, output, table, low, high or where",
 )
 _MEANS_TIMES: Final = Doubt(
@@ -37,29 +37,29 @@ def account_for_others(log: Log, draft: Draft, statements: Sequence[Statement]) 
     """
     others = draft.free(log.names)
     if others and not draft.having("client", "txn"):
-        advice = f"say --fields client=FIELD or txn=FIELD, or none={'+'.join(others)} if there is one session"
-        raise HistoryError(f"no field says whose a statement is: {advice}", log.path)
+        advice = f"pass --fields client=FIELD or txn=FIELD, or none={'+'.join(others)} if there is one session"
+        raise HistoryError(f"no field identifies the session of a statement: {advice}", log.path)
     if statements[0].call is None:
         _doubt_times(log, draft, others)
     passed_over = []
     for field in others:
         values = log.values(field)
         if (stem(field) in QUALIFIERS or "expected" in suggested(field)) and values:
-            advice = f"if it changes no result, say --fields none={field}"
-            raise HistoryError(f"statements with the field {field} cannot be judged: {advice}", log.path)
+            advice = f"if it changes no result, pass --fields none={field}"
+            raise HistoryError(f"statements with the field {field} cannot be checked: {advice}", log.path)
         are_texts = str in map(type, values) and not is_time(values[0])
         is_known = _is_harmless(field) or (are_texts and all(map(tells_of_trouble, values)))
         if not is_known and _may_matter(field, statements):
-            draft.ask(f"what `{field}` is", {"no meaning": field_option("none", field)}, _MEANS_MORE)
+            draft.ask(f"what `{field}` is", {"irrelevant": field_option("none", field)}, _MEANS_MORE)
         elif not draft.having("txn") and _may_group(field, statements):
-            choices = {"no meaning": field_option("none", field), "the transaction": field_option("txn", field)}
+            choices = {"irrelevant": field_option("none", field), "the transaction": field_option("txn", field)}
             draft.ask(f"what `{field}` is", choices)
         elif are_texts:
             draft.give("remark", field)
         elif not is_known:
             passed_over.append(field)
     draft.fields["none"] = (*draft.having("none"), *draft.free(others))
-    return [f"these fields are not known, and were passed over: {', '.join(passed_over)}"] if passed_over else []
+    return [f"unknown fields were ignored: {', '.join(passed_over)}"] if passed_over else []
 
 
 def _doubt_times(log: Log, draft: Draft, fields: Sequence[str]) -> None:
@@ -74,7 +74,7 @@ def _doubt_times(log: Log, draft: Draft, fields: Sequence[str]) -> None:
     has_clock = any(_is_named(field) or _is_clock(columns[field]) for field in measured)
     if doubtful := pairs + (measured if has_clock and len(measured) > 1 else []):
         subject = f"the meaning of {' and '.join(f'`{field}`' for field in doubtful)}"
-        draft.ask(subject, {"no meaning": field_option("none", *doubtful)}, _MEANS_TIMES)
+        draft.ask(subject, {"irrelevant": field_option("none", *doubtful)}, _MEANS_TIMES)
 
 
 def _may_be_time(value: Any) -> bool:

@@ -59,15 +59,15 @@ ERRORS_ABORT: Final = YesOrNo(
 )
 AUTOCOMMIT: Final = YesOrNo(
     "autocommit",
-    "whether statements without a `begin` commit by themselves",
-    yes="each commits by itself",
+    "whether statements without a `begin` are autocommitted",
+    yes="each is autocommitted",
     no="they wait for the next commit",
     usual=True,
 )
 AUTOCOMMIT_SESSIONS: Final = YesOrNo(
     "autocommit-sessions",
-    "whether the statements of a session that never says `commit` commit by themselves",
-    yes="each commits by itself",
+    "whether the statements of a session that never issues `commit` are autocommitted",
+    yes="each is autocommitted",
     no="their transaction is still open",
     usual=False,
 )
@@ -110,22 +110,22 @@ ROWS_REORDERED: Final = YesOrNo(
     "rows-reordered",
     "why the rows of a select are not in the order of its `order by`",
     yes="the recorder has reordered them",
-    no="the order that the engine gave",
+    no="the order that the database returned",
     usual=True,
 )
 COMPUTED_IN_ORDER: Final = YesOrNo(
     "computed-in-order",
-    "which old value an update such as `v = v + 1` has found",
-    yes="that of the last write, as under row locks",
+    "which old value an update such as `v = v + 1` read",
+    yes="the last written value, as under row locks",
     no="that is not known",
     usual=True,
     only_excuses=True,
 )
 BACKSLASH_ESCAPES: Final = YesOrNo(
     "backslash-escapes",
-    "whether a backslash in a text escapes the next character",
+    "whether a backslash in a string escapes the next character",
     yes="it does, as in MariaDB",
-    no="it is a character, as in PostgreSQL",
+    no="it is a literal character, as in PostgreSQL",
     usual=False,
 )
 

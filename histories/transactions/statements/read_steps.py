@@ -103,7 +103,7 @@ class Reads:
             register: Any = table.register(key, column)
             yield SCAN, (register, (*register, 0), tests[column] if doubtful else ""), ()
         if self.covered > MOST:
-            raise HistoryError(f"the conditions up to here look at more than {MOST:,} rows: check a shorter log")
+            raise HistoryError(f"the predicates up to this line cover more than {MOST:,} rows: check a shorter log")
 
 
 def _passed(register: Value, test: str) -> Any:

@@ -29,7 +29,7 @@ _OF_TRANSACTIONS: Final = (
     r"|could not serialize|serialization.?failure|deadlock|transaction is aborted|\b40001$"
 )
 """Statements and errors that are rare outside of transactions."""
-_NO_TIMES: Final = "the file lacks the starts or ends of statements, so real time orders only those of one session"
+_NO_TIMES: Final = "the file has no statement start or end times, so statements are ordered only within each session"
 
 
 def read(name: str, data: bytes, options: Options) -> History | None:

@@ -38,7 +38,7 @@ def read_result(execution: Execution, draft: Draft) -> None:
     if execution.statement.outcome != "ok":
         return
     if query.verb == SELECT and not draft.having("output", "value", "rows"):
-        raise HistoryError("no field has the results of reads: name it with --fields output=FIELD")
+        raise HistoryError("cannot find the field with read results: specify it with --fields output=FIELD")
     if query.is_count:
         answer.count = count_in(answer.result)
         if answer.count is None:
@@ -72,7 +72,9 @@ def unify_types(executions: Sequence[Execution]) -> None:
         kind = executions[0].table.types.get(name) or undeclared_kind(name, given[name], returned[name])
         is_ordered = any(re.search(" [<>]=? ", query.where.tests.get(name, "")) for query in groups)
         if is_mixed(kind, given[name], returned[name], is_ordered=is_ordered):
-            raise HistoryError(f"engines differ on how they compare the values in the column {name}: keep to its type")
+            raise HistoryError(
+                f"engines differ on how they compare the values in the column {name}: use values of its type"
+            )
         if typed := one_type([*returned[name], *given[name], defaults.get(name, NULL)], kind):
             require_digits(name, [*returned[name], *given[name]])
             for row in (each for each in (*rows, defaults) if name in each):
@@ -167,7 +169,7 @@ def _row(found: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
         is_value = len(found) == 1 and execution.query.where.places_of(execution.table.key) is not None
         names = columns[1:] if is_value else columns  # the recorder has left out the key, or has added it
     if not isinstance(found, list | tuple) or len(found) != len(names):
-        advice = "for a word that stands for no rows, say --answers WORD=null"
+        advice = "if a word means an empty result, pass --answers WORD=null"
         raise HistoryError(f"the result must be a list of rows, each with {len(names)} of the columns; {advice}")
     row = dict(zip(names, found, strict=True))
     row.pop("", None)
@@ -175,7 +177,7 @@ def _row(found: Any, names: Sequence[str], labels: Sequence[str], execution: Exe
         row = {name: NULL if cell is None else cell for name, cell in row.items()}
         for name in (name for name, cell in row.items() if type(cell) not in _CELLS):
             raise HistoryError(
-                f"a cell of this result is a list or an object: use numbers and texts in the column {name}"
+                f"a cell of this result is a list or an object: use numbers and strings in the column {name}"
             )
     return row
 
@@ -186,7 +188,7 @@ def _require_all_rows(execution: Execution, rows: int) -> None:
     limit = None if query.limit is None else as_number(constants[query.limit])
     is_below = not isinstance(limit, int) or limit < 0 or rows < limit or (keys is not None and len(keys) <= limit)
     if not is_below or (query.offset is not None and as_number(constants[query.offset]) != 0):
-        raise HistoryError("this SQL is not read, because its limit may hide rows: record the range that it covered")
+        raise HistoryError("unsupported SQL (its limit may hide rows): record the range that it covered")
 
 
 def _columns_of_constants(query: Query, columns: Sequence[str]) -> list[tuple[int, str]]:

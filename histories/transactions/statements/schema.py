@@ -36,7 +36,7 @@ def table_of(definition: Definition | None, executions: Sequence[Execution], bla
         blame.statement = each.statement
         if unknown := [column for column in query.names if column not in table.columns]:
             why = "its `create table` lacks it" if definition else _CREATE
-            raise HistoryError(f"the place of the column {unknown[0]} in the table {name} is not known: {why}")
+            raise HistoryError(f"the position of the column {unknown[0]} in the table {name} is not known: {why}")
     return table
 
 

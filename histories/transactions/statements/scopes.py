@@ -49,4 +49,4 @@ def require_one_scope(
                 blame.statement = each
                 why = "it is temporary" if is_temporary else "the schema or the session differs"
                 advice = "give each table a name of its own"
-                raise HistoryError(f"{name} may be another table here than in earlier statements, as {why}: {advice}")
+                raise HistoryError(f"{name} may refer to a different table than before, because {why}: {advice}")

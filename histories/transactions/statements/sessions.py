@@ -190,8 +190,8 @@ class _Sessions:
             and last.kind == COMMIT
             and sum(each.outcome != "fail" and _writes(each) for each in group) > 1
         ):
-            advice = "roll back after such an error, or say what it means with --answers"
-            why = f"nobody knows whether this write is part of the commit that follows: {advice}"
+            advice = "roll back after such an error, or specify its meaning with --answers"
+            why = f"cannot determine whether this write is part of the commit that follows: {advice}"
             raise HistoryError(why, self.path, unsure_writes[0].line)
         is_open = unsure_writes or last.outcome == "info" or (needs_end and last.kind != COMMIT)
         return "info" if is_open else "ok"
@@ -203,7 +203,7 @@ def _require_whole_batches(transaction: Transaction, path: str) -> None:
     if transaction.outcome != "fail" or len(statements) == 1:
         for each in (each for each in statements if each.is_in_batch and each.outcome == "fail"):
             advice = "roll back after such an error, or record them one by one"
-            raise HistoryError(f"nobody knows which sets of parameters were done: {advice}", path, each.line)
+            raise HistoryError(f"cannot determine which parameter sets were applied: {advice}", path, each.line)
 
 
 def _alone(group: Sequence[Statement]) -> Iterator[Transaction]:

@@ -113,6 +113,6 @@ def _parameter(parameters: Any, token: str, name: str) -> Value:
         listed = parameters if isinstance(parameters, list | tuple) else [] if parameters is None else [parameters]
         value = listed[int(name) - 1] if name.isdecimal() and 0 < int(name) <= len(listed) else ()
     if not isinstance(value, int | float | str | None):
-        advice = "record a number, a text or null for it, and name their field with --fields input=FIELD"
+        advice = "record a number, a string or null for it, and specify the parameter field with --fields input=FIELD"
         raise HistoryError(f"the parameter {token} has no value: {advice}")
     return NULL if value is None else value

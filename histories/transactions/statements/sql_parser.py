@@ -70,7 +70,7 @@ def query_of(shape: str) -> Query | None:
     text = re.sub(r"\?", lambda _: f" :p{next(places)} ", shape.replace("%%", "%"))
     tree = _tree(re.sub(r"(?i)^\s*do\b", "select", text), _DIALECTS)
     if tree is None or type(tree) not in _CLAUSES:
-        raise _refusal("it is not one select, insert, update or delete")
+        raise _refusal("it is not a single select, insert, update or delete")
     for call in tree.find_all(exp.Anonymous):
         if not re.fullmatch(_HARMLESS, call.name.lower()) and not call.find_ancestor(exp.Where, exp.Values, exp.Update):
             advice = "if it does not, leave the statement out with --f STATEMENT=none"
@@ -111,7 +111,7 @@ def _tree(text: str, dialects: Sequence[str]) -> Any:
 
 
 def _refusal(why: str) -> HistoryError:
-    return HistoryError(f"this SQL is not read, because {why}: record it as a read, write, delete or scan")
+    return HistoryError(f"unsupported SQL ({why}): record it as a read, write, delete or scan")
 
 
 def _query(tree: Any) -> Query:
@@ -120,7 +120,7 @@ def _query(tree: Any) -> Query:
         raise _refusal("it has a join or a subquery")
     for node in (tree, table):
         if unknown := [name for name, part in node.args.items() if part and name not in _CLAUSES[type(node)]]:
-            raise _refusal(f"of its `{unknown[0].rstrip('_')}`")
+            raise _refusal(f"it uses `{unknown[0].rstrip('_')}`")
     if any(lock.args.get("wait") is False for lock in tree.args.get("locks") or ()):
         raise _refusal("it skips locked rows")
     signs = [each for each in tree.find_all(exp.Neg) if isinstance(each.this, exp.Placeholder)]
@@ -160,7 +160,7 @@ def _place(node: Any) -> int | None:
 
 def _needed_place(node: Any) -> int:
     if (place := _place(node)) is None:
-        raise _refusal("its limit is no number")
+        raise _refusal("its limit is not a number")
     return place
 
 
@@ -178,7 +178,7 @@ def _result(items: Sequence[Any]) -> dict[str, Any]:
             return {"is_count": True}
     shown = [STAR if each.is_star else "" if _place(each) is not None else _column(each) for each in nodes]
     if None in shown or (STAR in shown and len(shown) > 1) or any(any(n.args.values()) for n in _stars(nodes)):
-        raise _refusal("its result has more than columns")
+        raise _refusal("it selects something other than columns")
     return {"shown": tuple(shown), "labels": tuple(each.alias_or_name.lower() for each in items)}
 
 

@@ -104,7 +104,7 @@ def _constants(query: Query, tokens: list[str], parameters: Any) -> list[Value]:
     constants = sql.constants_of(tokens, parameters)
     for place in query.negated:
         if not isinstance(number := as_decimal(constants[place]), int | float):
-            raise HistoryError(f"{literal_of(number)} has a minus before it, but is no number")
+            raise HistoryError(f"{literal_of(number)} is negated but is not a number")
         constants[place] = -number
     if NULL in constants and any(constants[place] == NULL for place in query.where.compared):
         raise HistoryError("this condition compares a column with null: write `is null`")
@@ -188,14 +188,14 @@ def _choose_columns(
         observed |= {source for _, name, source in formulas if name in observed}
     for name in sorted(observed & definition.generated) if definition else ():
         blame.statement = next(each for each in executions if each.rows or each.query.where.tests).statement
-        raise HistoryError(f"the engine computes the column {name}, so it cannot be judged: select the other columns")
+        raise HistoryError(f"the engine computes the column {name}, so it cannot be checked: select the other columns")
     computed = {name for query, name, _ in formulas if name in observed and not _returns(query, name)}
     lacking = ""
     if computed and (not table.begins_empty or COMPUTED_IN_ORDER.given(draft) is False):
         advice = (
             "record the rows of `returning`" if table.begins_empty else "begin the log with the inserts of all rows"
         )
-        lacking = f"the values that updates computed for {table.name}.{min(computed)} are not judged ({advice})"
+        lacking = f"the values that updates computed for {table.name}.{min(computed)} are not checked ({advice})"
         for _ in formulas:
             computed |= {name for _, name, source in formulas if source in computed}
         observed -= computed
@@ -250,5 +250,5 @@ def _require_key(table: Table, executions: Sequence[Execution], blame: Blame) ->
                 if register in present:
                     blame.statement = each.statement
                     advice = "list the key first, or begin the log with a `create table` that has the primary key"
-                    raise HistoryError(f"two rows have the same {table.key[0]}, so it may be no key: {advice}")
+                    raise HistoryError(f"two rows have the same {table.key[0]}, so it may not be the key: {advice}")
                 present.add(register)

@@ -25,9 +25,9 @@ def settle(transactions: Sequence[Transaction], draft: Draft, path: str) -> None
     for transaction, statement in uncounted:
         found = rows.was_found(statement, transaction)
         if found is None and transaction.outcome != "fail":
-            advice = f"record the number of rows, or say --answers {ROWS_FOUND.name}=true if each change found its row"
+            advice = f"record the number of rows, or pass --answers {ROWS_FOUND.name}=true if each change found its row"
             raise HistoryError(
-                f"this change has no count, and its row may have been missing: {advice}", path, statement.line
+                f"this change has no row count, and its row may have been missing: {advice}", path, statement.line
             )
         if found is False:
             statement.steps = ()

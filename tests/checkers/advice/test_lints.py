@@ -22,9 +22,7 @@ def test_timeouts_recorded_as_failures() -> None:
         [(0, "write", 1, None, "fail", 0, 1), (1, "read", None, None, "ok", 2, 3)], error="context deadline exceeded"
     )
     [text] = lints(history)
-    assert text.startswith(
-        '1 operation failed with an error that leaves the outcome open (first: operation 0, "context'
-    )
+    assert text.startswith('1 operation failed with an indeterminate error (first: operation 0, "context')
     assert lints(history, understood=True) == ()
 
 
@@ -38,7 +36,7 @@ def test_refusals_are_no_timeouts() -> None:
 
 def test_nothing_acknowledged() -> None:
     assert lints(build([(0, "write", 1, None, "info", 0, 1)])) == (
-        "no operation was ok, so there is nothing to check; look at the errors of the clients",
+        "no operation succeeded, so there is nothing to check; check the client errors",
     )
 
 
@@ -50,7 +48,7 @@ def test_nothing_acknowledged_quotes_the_last_error() -> None:
 def test_values_written_again_and_again() -> None:
     history = build([(0, "write", value % 3, None, "ok", 2 * value, 2 * value + 1) for value in range(20)])
     [text] = lints(history)
-    assert text.startswith("17 of 20 writes write a value that was written before")
+    assert text.startswith("17 of 20 writes repeat an earlier value")
 
 
 def test_a_process_that_goes_on_after_an_unknown_outcome() -> None:
@@ -69,8 +67,8 @@ def test_a_clock_that_goes_back() -> None:
     first, second = build([(0, "write", 1, None, "ok", 0, 5), (1, "read", None, 1, "ok", 6, 7)]).operations
     [text] = lints(History((first, replace(second, invoked=2_000_000, completed=8_000_000))))
     assert text == (
-        "the clock went back by 3 ms at operation 1; the order of events counts, not their times, so make sure that "
-        "the events are in their real order"
+        "the clock went back by 3 ms at operation 1; the checker uses event order, not timestamps, so make sure that "
+        "events are listed in the order they happened"
     )
 
 
@@ -79,7 +77,7 @@ def test_failures_that_took_as_long_as_each_other() -> None:
         (process, "write", process, None, "fail", 10 * process, 100_000 + 10 * process) for process in range(3)
     ]
     answered: list[Step] = [(9, "read", None, None, "ok", 200_000 + 2 * each, 200_001 + 2 * each) for each in range(5)]
-    assert any("like at a deadline" in text for text in lints(build([*ends, *answered])))
+    assert any("probably by timeout" in text for text in lints(build([*ends, *answered])))
     quick: list[Step] = [(each[0], each[1], each[2], each[3], each[4], each[5], each[5] + 1) for each in ends]
     assert lints(build([*quick, *answered])) == ()
     timed = build([*ends, *answered])
@@ -89,9 +87,9 @@ def test_failures_that_took_as_long_as_each_other() -> None:
 def test_refused_writes_that_were_found() -> None:
     steps: list[Step] = [(0, "write", 1, None, "fail", 0, 1), (1, "read", None, 1, "ok", 2, 3)]
     [text] = lints(build(steps))
-    assert text.startswith("1 operation failed, yet what it would have written was found (first: operation 0)")
+    assert text.startswith("1 operation failed, but its effect was observed (first: operation 0)")
     again: list[Step] = [*steps, (2, "write", 1, None, "info", 4, 5)]
-    assert not any("failed, yet" in text for text in lints(build(again)))
+    assert not any("effect was observed" in text for text in lints(build(again)))
 
 
 def test_reads_may_fail_at_a_deadline() -> None:

@@ -50,7 +50,7 @@ def test_textbook_histories(text, verdicts):
 
 def test_the_evidence_is_the_causal_chain():
     lines = check(records("0wx1 0ry- 0wy1 2wz1 1ry1 1rx-"), level="causal").explain().splitlines()
-    assert lines[0].startswith('read() → nil by process 1 on key "x" comes causally after write(1) by process 0')
+    assert lines[0].startswith('read() → nil by process 1 on key "x" causally follows write(1) by process 0')
     assert [line.split("process ")[1][0] for line in lines[-4:]] == [*"0011"]
     assert lines[-1].startswith("> T4")
 

@@ -78,11 +78,11 @@ def test_values_written_twice_tell_nothing_of_guarantees() -> None:
         (0, "write", "x", 1, None), (0, "write", "x", 2, None), (0, "write", "x", 1, None), (1, "read", "x", None, 2)
     )
     said = lines(grade(history, register(), Budget()))[1]
-    assert said == "session guarantees: none found broken, but some values were written more than once"
+    assert said == "session guarantees: no violation found, but some values were written more than once"
     history = of(
         (0, "write", "x", 1, None), (0, "write", "x", 1, None), (0, "write", "x", 2, None), (1, "read", "x", None, 1)
     )
-    told = "session guarantees: not known, because no read found a value whose writer is certain"
+    told = "session guarantees: unknown, because no read can be matched to a single write"
     assert lines(grade(history, register(), Budget()))[1] == told
 
 
@@ -99,7 +99,7 @@ def test_too_many_operations_are_not_looked_at(monkeypatch: pytest.MonkeyPatch) 
     assert graded.left_out == 1
     assert graded.sequential.validity is Validity.UNKNOWN
     assert not graded.key_by_key
-    assert lines(graded)[-1] == "1 more key in doubt was not looked at: together they have too many operations"
+    assert lines(graded)[-1] == "1 more suspect key was not checked: too many operations"
 
 
 @pytest.mark.slow
@@ -147,4 +147,4 @@ def test_operations_without_clients_are_not_called_sequentially_consistent(tmp_p
     path = tmp_path / "history.csv"
     path.write_text("op,key,value,start,end\nwrite,x,1,0,1\nwrite,x,2,2,3\nread,x,1,4,5\n")
     history = load(path)
-    assert headline(grade(history, infer(history), Budget())).startswith("not linearizable; not known whether")
+    assert headline(grade(history, infer(history), Budget())).startswith("not linearizable; unknown whether")

@@ -157,9 +157,9 @@ def test_examples(text, level, grade):
 
 def test_the_evidence_has_a_case_for_each_source():
     lines = check(history_of(steps_of("0d 0w1 0r-")), level=RYW).explain().splitlines()
-    assert "can have found any of 2 versions, and none of them fits" in lines[0]
-    assert lines[1].startswith("If it found the value of write(nil) by process 0")
-    assert lines[2].startswith("If it found the initial value: read-your-writes does not hold")
+    assert "matches 2 versions, and each one leads to a violation" in lines[0]
+    assert lines[1].startswith("If it observed the value of write(nil) by process 0")
+    assert lines[2].startswith("If it observed the initial value: read-your-writes does not hold")
 
 
 def test_a_refused_compare_and_set_is_a_read():

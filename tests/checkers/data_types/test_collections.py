@@ -189,6 +189,6 @@ def test_tokens_must_grow() -> None:
 
 def test_ids_are_given_out_once() -> None:
     steps: Sequence[Step] = ((0, "generate", None, 1, "ok", 0, 1), (1, "generate", None, 2, "ok", 2, 3))
-    assert judged(unique_ids, *steps).reason == "all 2 ids differ"
+    assert judged(unique_ids, *steps).reason == "all 2 ids are unique"
     assert anomalies(judged(unique_ids, *steps, (0, "generate", None, 1, "ok", 4, 5))) == [("given out twice", 1)]
     assert judged(unique_ids, (0, "generate", None, None, "info", 0, 1)).validity is Validity.UNKNOWN

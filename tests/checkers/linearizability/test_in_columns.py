@@ -61,7 +61,7 @@ def test_texts_that_native_code_cannot_read_are_left_to_python() -> None:
         assert (
             judge(kv(), in_turn(*puts, ("put", "\ud800", None), ("get", None, read)), Budget())[0].validity is validity
         )
-    with pytest.raises(HistoryError, match="operation 600: the input of put is a string"):
+    with pytest.raises(HistoryError, match="operation 600: the input of put must be a string"):
         judge(kv(), in_turn(*puts, ("put", 5, None)), Budget())
 
 

@@ -200,12 +200,13 @@ def test_a_search_that_is_given_up_is_unknown_and_says_how_far_it_got_and_what_t
     verdict = check("register", hard(), Budget(seconds=None, configurations=50))
     assert verdict.validity is Validity.UNKNOWN
     assert re.fullmatch(
-        r'1 of 1 key undecided: on key "x" the search reached 50 configurations; it got to the return of operation '
+        r'1 of 1 key undecided: on key "x" the search reached 50 states; it reached the end of operation '
         r"\d+ at 0.\d{3} s, \d+ of 26 operations; give the check more configurations, or .*",
         verdict.reason,
     )
     assert check("register", hard(), Budget(seconds=0.0)).reason.startswith(
-        '1 of 1 key undecided: on key "x" the time was used up; it had only begun; give the check more time, or '
+        '1 of 1 key undecided: on key "x" the time limit was reached; the search had just started; '
+        "give the check more time, or "
     )
 
 
@@ -226,7 +227,7 @@ def test_an_engine_that_gives_a_wrong_order_is_not_believed(monkeypatch: pytest.
     monkeypatch.setattr(kernel, "zones", wrong)
     verdict = check("register", history(("write", 1, None, 0, 1), ("read", None, 1, 2, 3)))
     assert verdict.validity is Validity.UNKNOWN
-    assert "defect of the checker" in verdict.reason
+    assert "bug in the checker" in verdict.reason
 
 
 def test_operations_that_the_model_does_not_know_are_an_error() -> None:
@@ -305,16 +306,16 @@ def test_an_engine_can_be_asked_for(engine: str) -> None:
     assert forced("register", engine, bad).evidence == check("register", bad).evidence
     by_key = verdict.details["by_key"]
     assert isinstance(by_key, list)
-    assert (by_key[0]["engine"], by_key[0]["choice"]) == (engine, "it was asked for")
+    assert (by_key[0]["engine"], by_key[0]["choice"]) == (engine, "it was requested")
 
 
 @pytest.mark.parametrize(
     ("name", "engine", "rows", "why"),
     [
         ("register", "zones", [("write", 1, None, 0, 1), ("write", 1, None, 2, 3)], "a value is written twice"),
-        ("register", "queues", [("write", 1, None, 0, 1)], "it is for another model than register"),
-        ("kv", "zones", [("put", "a", None, 0, 1)], "its operations do not just read, write and compare"),
-        ("kv", "strings", [("put", "a", None, 0, 1), ("put", "a", None, 2, 3)], "a text is written twice"),
+        ("register", "queues", [("write", 1, None, 0, 1)], "it does not support the model register"),
+        ("kv", "zones", [("put", "a", None, 0, 1)], "it has operations other than read, write and compare-and-set"),
+        ("kv", "strings", [("put", "a", None, 0, 1), ("put", "a", None, 2, 3)], "a string is written twice"),
     ],
 )
 def test_an_engine_that_does_not_apply_is_an_error(name: str, engine: str, rows: list[Row], why: str) -> None:

@@ -61,7 +61,7 @@ def test_an_append_to_what_a_kill_left_says_what_the_answer_should_have_been() -
     evidence, sentence = judged("kv", (0, "append", "2 ", "2 "), (1, "append", "12 ", "12 "))
     assert evidence.anomaly == "lost write"
     assert evidence.answers == ('"2 12 "',)
-    assert sentence.endswith('it had to be "2 12 "')
+    assert sentence.endswith('expected "2 12 "')
 
 
 def test_a_version_from_before() -> None:
@@ -87,7 +87,7 @@ def test_who_was_refused_is_not_to_blame_for_what_is_missing() -> None:
 
 def test_a_value_of_another_type() -> None:
     _, sentence = judged("register", (0, "write", 1, None), (1, "read", None, 1.0))
-    assert sentence.endswith("but 1 was written: 1.0 is a value of another type")
+    assert sentence.endswith("but 1 was written: 1.0 has a different type")
 
 
 def test_a_lock_that_was_acquired_twice_is_shown_where_that_first_happened() -> None:

@@ -42,7 +42,7 @@ def test_no_step_of_the_search_for_evidence_goes_on_when_the_time_is_up(monkeypa
     monkeypatch.setattr(remaining_budget, "thread_time", count(0, 10).__next__)
     verdict = next(judged)
     assert (verdict.validity, verdict.evidence) == (Validity.INVALID, ())
-    assert "no evidence was found in the time for it" in verdict.reason
+    assert "no counterexample was found within its time limit" in verdict.reason
 
 
 def test_a_larger_budget_is_more_patience() -> None:

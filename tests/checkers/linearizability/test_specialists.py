@@ -170,13 +170,17 @@ def test_a_refused_element_that_is_read_is_called_so() -> None:
 @pytest.mark.parametrize(
     ("name", "steps", "reason"),
     [
-        ("kv", [("append", "a", None), ("append", "a", None)], "a text is written twice"),
-        ("kv", [("append", "", None)], "an empty text is written"),
-        ("kv", [("append", "a", None), ("put", "aa", None)], "strings can be cut into texts in more than one way"),
+        ("kv", [("append", "a", None), ("append", "a", None)], "a string is written twice"),
+        ("kv", [("append", "", None)], "an empty string is written"),
+        (
+            "kv",
+            [("append", "a", None), ("put", "aa", None)],
+            "a result can be split into written strings in more than one way",
+        ),
         ("set", [("add", 1, None), ("add", 1, None)], "an element is added twice"),
         ("queue", [("enqueue", 1, None), ("enqueue", 1, None)], "a value is enqueued twice"),
-        ("counter", [("add", 1, None), ("add", 2, None)], "the counter does not go in equal steps"),
-        ("counter", [("add", 1, 1)], "an operation answers the sum that it led to"),
+        ("counter", [("add", 1, None), ("add", 2, None)], "the counter's increments differ in size"),
+        ("counter", [("add", 1, 1)], "an update returns the new value"),
     ],
 )
 def test_what_an_engine_does_not_apply_to_is_searched(
@@ -184,7 +188,7 @@ def test_what_an_engine_does_not_apply_to_is_searched(
 ) -> None:
     result = decide(by_name(name), sequence(*steps), UNLIMITED)
     assert result.validity is Validity.VALID
-    engine = {"a value is enqueued twice": "ranks", "the counter does not go in equal steps": "sums"}.get(
+    engine = {"a value is enqueued twice": "ranks", "the counter's increments differ in size": "sums"}.get(
         reason, "search"
     )
     assert (result.engine, result.choice) == (engine, f"not {ENGINES[name]}: {reason}")

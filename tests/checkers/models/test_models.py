@@ -70,7 +70,7 @@ def test_infer_tells_a_set_from_a_counter_by_what_was_read(answer: Value, name: 
 
 
 def test_infer_does_not_take_what_cannot_have_been_added_for_elements() -> None:
-    with pytest.raises(NoModelError, match="nothing that can have been written"):
+    with pytest.raises(NoModelError, match="do not match the writes of"):
         infer(History((operation("add", 0), operation("read", output=((("value", 1),),)))))
 
 
@@ -80,7 +80,7 @@ def test_infer_sees_fencing_tokens(answer: Value, name: str) -> None:
 
 
 def test_infer_says_what_no_model_knows() -> None:
-    with pytest.raises(NoModelError, match="no model has the operations enqueue, read"):
+    with pytest.raises(NoModelError, match="no model supports the operations enqueue, read"):
         infer(History((operation("read"), operation("enqueue"))))
 
 
@@ -178,10 +178,10 @@ def test_steps_of_collections_counters_and_locks(
     ("name", "malformed", "message"),
     [
         ("queue", operation("enqueue"), "operation 0 enqueues nil"),
-        ("counter", operation("add"), "operation 0: the input of add is an integer, not None"),
-        ("counter", operation("inc", True), "operation 0: the input of inc is an integer, not True"),
-        ("cas-register", operation("cas", 3, True), "operation 0: the input of a cas is a pair"),
-        ("cas-register", operation("cas", (1, 2), 1), "operation 0: the output of a cas is true or false, not 1"),
+        ("counter", operation("add"), "operation 0: the input of add must be an integer, not None"),
+        ("counter", operation("inc", True), "operation 0: the input of inc must be an integer, not True"),
+        ("cas-register", operation("cas", 3, True), "operation 0: the input of a cas must be a pair"),
+        ("cas-register", operation("cas", (1, 2), 1), "operation 0: the output of a cas must be true or false, not 1"),
         ("kv", operation("append", 3), "operation 0: the input of append is a string, not 3"),
     ],
 )

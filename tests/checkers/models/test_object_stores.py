@@ -124,7 +124,7 @@ def test_an_object_may_be_there_at_first():
 
 def test_without_tags_no_answer_is_taken_for_one():
     assert check(in_turn(("create", (1, 2), True), ("put", (3, 4), 1), ("put", (5, 6), 1), ("get", None, (5, 6))))
-    with pytest.raises(HistoryError, match="not a content"):
+    with pytest.raises(HistoryError, match="not the content"):
         check(in_turn(("create", "a", None), ("create", "b", "a")), "objects")
 
 

@@ -42,5 +42,5 @@ def test_two_puts_on_one_version() -> None:
 
 
 def test_a_put_without_version_is_refused() -> None:
-    with pytest.raises(HistoryError, match="operation 0: the input of a put is a value and the version"):
+    with pytest.raises(HistoryError, match="operation 0: the input of a put must be a value and the version"):
         verdict(("put", "a", True, 0, 1))

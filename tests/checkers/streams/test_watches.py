@@ -45,7 +45,7 @@ def judged(*steps: tuple[Any, ...]) -> Verdict:
         ([("compact", 5, None, "info"), ("watch", 2, 5), ("follow", 5, (GONE, B))], "2 changes were"),
         ([("watch", 1, ())], "no change was delivered"),
         ([("watch", 1, (A,)), ("drain", 3, None, "fail")], "process 4 could not read"),
-        ([("watch", 1, "what")], "operation 3 (watch) has another form"),
+        ([("watch", 1, "what")], "operation 3 (watch) does not match the format in"),
     ],
 )
 def test_cases(steps: Sequence[tuple[Any, ...]], reason: str) -> None:
@@ -94,7 +94,7 @@ def test_against_a_search_through_all_logs(share: float) -> None:
     ("log", "reason"),
     [
         ("0 1 2", "6 changes were"),
-        ("1 2", "missed change: process 4 was never told of the write of 0"),
+        ("1 2", "missed change: process 4 never received the write of 0"),
         ("0 2", "streams differ"),
         ("0 1 1 2", "received 1 twice"),
         ("2 0 1", "received 2 before the older 0"),

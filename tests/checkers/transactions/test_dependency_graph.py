@@ -87,5 +87,5 @@ def test_a_cycle_is_a_proof_and_the_checker_has_the_same_paths(lists: bool) -> N
 def test_other_arguments_are_refused() -> None:
     with pytest.raises(UsageError, match=r"splitbrain.load\(path\)"):
         dependency_graph("history.jsonl")
-    with pytest.raises(HistoryError, match="a transaction is a list of steps"):
+    with pytest.raises(HistoryError, match="a transaction must be a list of steps"):
         dependency_graph(build([(0, "write", 1, None, "ok", 0, 1)]))

@@ -142,10 +142,10 @@ def test_an_aborted_delete_that_is_seen_is_allowed_only_at_read_uncommitted() ->
 @pytest.mark.parametrize(
     ("where", "value", "reason"),
     [
-        ("value like 'a%'", "a", "the predicate \"value like 'a%'\" of operation 1 is not judged"),
+        ("value like 'a%'", "a", "the predicate \"value like 'a%'\" of operation 1 is not checked"),
         ("value > 1 or value < 0", 5, "is not judged"),
-        ("value > 'a'", "b", 'a predicate is not judged on the value "b"'),
-        ("value = 5", "5", 'a predicate is not judged on the value "5"'),
+        ("value > 'a'", "b", 'a predicate is not checked on the value "b"'),
+        ("value = 5", "5", 'a predicate is not checked on the value "5"'),
     ],
 )
 def test_a_predicate_that_cannot_be_evaluated_is_named_and_no_pass(where: str, value: Any, reason: str) -> None:
@@ -173,14 +173,14 @@ def test_predicates_mean_what_they_do_in_sql(text: str, matching: list[int]) -> 
 def test_too_many_scanned_keys_are_named_and_no_pass(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scans, "MOST", 1)
     verdict = check(serial([EMPTY], [EMPTY], [("w", 1, 1)]))
-    assert (verdict.validity, "absent keys are not judged" in verdict.reason) == ("unknown", True)
+    assert (verdict.validity, "absent keys are not checked" in verdict.reason) == ("unknown", True)
 
 
 @pytest.mark.parametrize(
     ("steps", "error", "words"),
     [
-        ([("scan", (0, 10), ((10, 1),))], AnswerError, "outside of its range"),
-        ([("scan", (0, 10), (1, 2))], AnswerError, "pairs of key and value"),
+        ([("scan", (0, 10), ((10, 1),))], AnswerError, "outside its range"),
+        ([("scan", (0, 10), (1, 2))], AnswerError, r"\[key, value\] pairs"),
         ([("scan", 3, ())], OperationError, "a scan is"),
         ([("w-if-empty", 1, 1)], OperationError, "must follow a scan"),
         ([EMPTY, ("w-if-empty", 1, 1), ("w", 2, 1)], OperationError, "the only write"),

@@ -43,9 +43,9 @@ STALE = serial([("w", "x", 1)], [("w", "x", 2)], [("r", "x", 1)])
 
 def test_a_stale_read_is_a_cycle_with_the_reason_for_the_order_of_writes() -> None:
     assert judged(STALE).explain()[2:] == (
-        "  T1 had returned when T2 was called, so T1 comes before T2.",
+        "  T1 completed before T2 was invoked, so T1 comes before T2.",
         "  But T1 wrote 2 to x. T2 read the older value 1, which T3 wrote, so T2 comes before T1.",
-        "  Why 1 is older than 2 in x: T3 had returned when T1 was called, so T3 comes before T1.",
+        "  Why 1 is older than 2 in x: T3 completed before T1 was invoked, so T3 comes before T1.",
     )
 
 
@@ -54,14 +54,14 @@ def test_a_transaction_that_contradicts_itself_is_shown_with_its_steps_on_the_ke
     assert found.explain()[-1] == "  T1 wrote 1 to x, then read null from x."
     appends = [("append", "x", 1)], [("append", "x", 2)]
     lines = judged(serial(*appends, [("r", "x", (1, 2)), ("r", "x", (2, 1))])).explain()
-    assert lines[0] == "incompatible order: T1 read x as two lists, of which neither begins with the other."
+    assert lines[0] == "incompatible order: T1 read x as two lists, neither of which is a prefix of the other."
 
 
 def test_long_transactions_are_shown_with_the_steps_that_matter() -> None:
     others = [("r", f"other{number}", None) for number in range(30)]
     text = check(serial([*others, ("w", "x", 1)], [("r", "x", None), *others])).explain()
     assert "other0" not in text
-    assert text.count("steps on other keys are left out") == 2
+    assert text.count("steps on other keys omitted") == 2
 
 
 def test_a_cycle_is_confirmed_only_with_its_proofs_and_for_a_level_that_forbids_it() -> None:
@@ -116,7 +116,7 @@ def test_versions_order_the_writes(old: Any, new: Any) -> None:
 
     assert headline(old, new).endswith("read atomic is violated (fractured read)")
     assert headline(new, old) == "strict serializable holds"
-    with pytest.raises(HistoryError, match="has no order"):
+    with pytest.raises(HistoryError, match="cannot be ordered"):
         headline("0/16B3", new)
 
 

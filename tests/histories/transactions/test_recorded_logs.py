@@ -114,7 +114,7 @@ def test_optimistic_locking_rolls_back_a_conflict(check):
 @pytest.mark.parametrize(
     ("log", "reason"),
     [
-        ([*SETUP, statement("rollback to savepoint a")], "with the statements that it undoes"),
+        ([*SETUP, statement("rollback to savepoint a")], "the statements that it undoes"),
         ([*table("int unique on conflict replace"), SETUP[1]], "`on conflict`"),
         ([statement('create table "T" (id int primary key, v int)'), *SETUP], "T and t may be one table or two"),
         ("2026-03-04 10:00:00.000 UTC [71] LOG:  statement: select * from t where id = 1\n", "has no results"),
@@ -125,7 +125,9 @@ def test_refusals(log, reason, check):
     assert reason in check(log)
 
 
-@pytest.mark.parametrize(("field", "reason"), [("started_at", "no time that is known"), ("stamp", "It depends on")])
+@pytest.mark.parametrize(
+    ("field", "reason"), [("started_at", "not a recognized timestamp"), ("stamp", "It depends on")]
+)
 def test_times_that_cannot_be_read_give_no_weaker_check(field, reason, check):
     log = (each | {field: f"4 Mar 2026 10:00:0{i}", "duration_ms": 2.5} for i, each in enumerate([*SETUP, select(10)]))
     assert reason in check("\n".join(map(json.dumps, log)))

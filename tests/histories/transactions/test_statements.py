@@ -106,7 +106,7 @@ def test_real_time_counts_only_with_starts_and_ends(loaded: Any) -> None:
     assert check(loaded(f"session,txn,op,key,value,start,end | {rows}")).validity == "invalid"
     untimed = loaded(f"session,txn,op,key,value,seq,time | {rows}")
     assert check(untimed).validity == "valid"
-    assert "real time orders only those of one session" in untimed.warnings[-1]
+    assert "are ordered only within each session" in untimed.warnings[-1]
 
 
 def test_invocations_and_completions_in_edn(loaded: Any) -> None:
@@ -146,19 +146,19 @@ def test_sql_with_names_of_its_own(loaded: Any) -> None:
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("session,op,key,value | 1,begin,, | 1,write,x,1 | 1,savepoint,a,", ":4: 'savepoint' is no statement"),
-        ('{:txn 1, :f :write, :value [1 2]} | {:txn 1, :f "select it"} | {:txn 1, :f :commit}', ":2: say with --f"),
+        ("session,op,key,value | 1,begin,, | 1,write,x,1 | 1,savepoint,a,", ":4: unknown statement 'savepoint'"),
+        ('{:txn 1, :f :write, :value [1 2]} | {:txn 1, :f "select it"} | {:txn 1, :f :commit}', ":2: use --f"),
         ("op,key,value | begin,, | write,x,1 | begin,,", ":4: a transaction begins inside another one"),
         ("session,op,key,value,limit | 1,begin,,, | 1,read,x,1,5", "--fields none=limit"),
         ("session,op,id,value | 1,begin,, | 1,read,x,1", ":3: this read has no key"),
-        ("zork,op,key,value | 1,write,x,1 | 2,commit,,", "no field says whose a statement is"),
-        ("session,op,key,zork | 1,begin,, | 1,read,x,1", "no field has the results of reads"),
-        ("session,op,key,zork | 1,begin,, | 1,write,x,1", "no field has the values of writes"),
-        ("tx,op,key,value,error | 1,write,x,1,timeout | 1,write,y,1, | 1,commit,,,", ":2: nobody knows whether"),
-        (sql(("begin", None), ("select sum(v) from t", 3)), ":2: this SQL is not read"),
-        (sql(("begin", None), ("select * from t where v > 1 limit 1", [[1, 2]])), ":2: this SQL is not read"),
+        ("zork,op,key,value | 1,write,x,1 | 2,commit,,", "no field identifies the session"),
+        ("session,op,key,zork | 1,begin,, | 1,read,x,1", "cannot find the field with read results"),
+        ("session,op,key,zork | 1,begin,, | 1,write,x,1", "cannot find the field with written values"),
+        ("tx,op,key,value,error | 1,write,x,1,timeout | 1,write,y,1, | 1,commit,,,", ":2: cannot determine whether"),
+        (sql(("begin", None), ("select sum(v) from t", 3)), ":2: unsupported SQL"),
+        (sql(("begin", None), ("select * from t where v > 1 limit 1", [[1, 2]])), ":2: unsupported SQL"),
         (sql(("begin", None), ("update t set v = v + 1", 2)), ":2: the rows that this statement changed"),
-        (sql(("begin", None), ("select * from t", []), ("select * from t, u", [])), ":3: this SQL is not read"),
+        (sql(("begin", None), ("select * from t", []), ("select * from t, u", [])), ":3: unsupported SQL"),
     ],
 )
 def test_a_log_that_cannot_be_judged_is_refused_with_its_line(text: str, words: str, loaded: Any) -> None:

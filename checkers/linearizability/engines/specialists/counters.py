@@ -37,7 +37,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
         conflict = _out_of_bounds(initial, reads, steps)
         if conflict is not None:
             return conflict
-        raise InapplicableError("the counter does not go in equal steps")
+        raise InapplicableError("the counter's increments differ in size")
     step = changes.pop() if changes else 1
     groups: dict[int, list[Operation]] = {}
     for read in reads:
@@ -54,14 +54,14 @@ def reads_and_steps(operations: Sequence[Operation]) -> tuple[list[Operation], l
     Raises InapplicableError if the counter is set, or a step answers the sum.
     """
     if any(each.f == "set" for each in operations):
-        raise InapplicableError("it is set")
+        raise InapplicableError("the counter is overwritten")
     reads = [each for each in operations if each.f == "read" and each.return_ is not None]
     steps = [each for each in operations if each.f != "read"]
     for read in reads:
         if type(read.output) is not int:
             return Conflict("not a number", (read,))
     if any(each.return_ is not None and each.output is not None for each in steps):
-        raise InapplicableError("an operation answers the sum that it led to")
+        raise InapplicableError("an update returns the new value")
     return reads, steps
 
 

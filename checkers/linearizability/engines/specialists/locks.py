@@ -22,14 +22,14 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     Raises InapplicableError if the lock is not free at first, or a process does two things at a time.
     """
     if model.initial is not None:
-        raise InapplicableError("the lock is held at first")
+        raise InapplicableError("the lock is initially held")
     processes: dict[int, list[Operation]] = {}
     for operation in by_call(operations):
         processes.setdefault(operation.process, []).append(operation)
     periods: list[tuple[Operation, ...]] = []
     for process, own in processes.items():
         if any(not before.precedes(after) for before, after in pairwise(own)):
-            raise InapplicableError(f"process {process} does two things at a time")
+            raise InapplicableError(f"process {process} has concurrent operations")
         found = _periods(own)
         if isinstance(found, Conflict):
             return found

@@ -45,7 +45,7 @@ def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> 
     """
     initial, turns = plain(model)
     if initial != ():
-        raise InapplicableError("the queue is not empty at first")
+        raise InapplicableError("the queue is not initially empty")
     contents = contents_of(operations)
     if isinstance(contents, Conflict):
         return contents

@@ -40,7 +40,7 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
     """
     initial, turns = plain(model)
     if initial != ():
-        raise InapplicableError("the queue is not empty at first")
+        raise InapplicableError("the queue is not initially empty")
     if any(each.f == "peek" for each in operations):
         raise InapplicableError("the history has peeks")
     enqueues = [(each, canonical(each.input)) for each in operations if each.f == "enqueue"]

@@ -46,7 +46,7 @@ def _shown(conflict: Conflict, operations: Sequence[Operation]) -> tuple[Value, 
 
 def _decide(model: Model, operations: Sequence[Operation]) -> Solution:
     if model.initial:
-        raise InapplicableError("the set is not empty at first")
+        raise InapplicableError("the set is not initially empty")
     adds: dict[Hashable, Operation] = {}
     reads: dict[frozenset[Hashable], list[Operation]] = {}
     for operation in operations:

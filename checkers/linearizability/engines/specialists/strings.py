@@ -28,15 +28,15 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     Raises InapplicableError if a text is written twice, or empty, or strings can be cut in more than one way.
     """
     if model.initial != "":
-        raise InapplicableError("the string is not empty at first")
+        raise InapplicableError("the string is not initially empty")
     writers: dict[str, Operation] = {}
     for operation in operations:
         if operation.f != "get":
             written = text(operation)
             if not written:
-                raise InapplicableError("an empty text is written")
+                raise InapplicableError("an empty string is written")
             if written in writers:
-                raise InapplicableError("a text is written twice")
+                raise InapplicableError("a string is written twice")
             writers[written] = operation
     cut, first = _cutter(writers)
     finders: dict[str, list[Operation]] = {}
@@ -98,7 +98,7 @@ def _cutter(texts: Mapping[str, Operation]) -> tuple[Cut, Callable[[str], str | 
         return forward, begin
     if not any(after.startswith(before) for before, after in pairwise(sorted(each[::-1] for each in texts))):
         return backward, begin_of_all
-    raise InapplicableError("strings can be cut into texts in more than one way")
+    raise InapplicableError("a result can be split into written strings in more than one way")
 
 
 def _arranged(

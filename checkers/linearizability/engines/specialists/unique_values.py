@@ -53,7 +53,7 @@ def peeked_queues(problem: Problem, limits: Limits) -> EngineResult:
 
 def _decide(monitor: Monitor, problem: Problem, limits: Limits) -> EngineResult:
     if problem.model.initial != ():
-        raise InapplicableError("it is not empty at first")
+        raise InapplicableError("it is not initially empty")
     whole = _by_value(problem.operations)
     if isinstance(whole, Conflict):
         return EngineResult(Validity.INVALID, work=len(problem.operations), conflict=whole)
