@@ -22,40 +22,48 @@ markdown_extensions:
 nav:
   - index.md
   - install.md
-  - Tutorial:
-      - tutorial/find.md
-      - tutorial/fix.md
-      - tutorial/campaign.md
-  - How-to guides:
-      - how-to/bundled.md
-      - how-to/own-store.md
-      - how-to/own-server.md
-      - how-to/applications.md
-      - how-to/own-service.md
-      - how-to/maelstrom.md
-      - how-to/databases.md
-      - how-to/your-cluster.md
-      - how-to/check.md
-      - how-to/transactions.md
-      - how-to/failures.md
-      - how-to/campaigns.md
-      - how-to/bundles.md
-      - how-to/workloads.md
-      - how-to/troubleshooting.md
+  - Tutorials:
+      - tutorial/nodes.md
+      - Test a C server:
+          - tutorial/find.md
+          - tutorial/fix.md
+          - tutorial/campaign.md
+  - Run a campaign:
+      - Bundled stores: how-to/bundled.md
+      - Campaigns: how-to/campaigns.md
+      - Multiple machines: how-to/bundles.md
+  - Inspect a violation:
+      - Failures: how-to/failures.md
+      - Histories: how-to/check.md
+      - Transactions: how-to/transactions.md
+      - Troubleshooting: how-to/troubleshooting.md
+  - Plug in a system:
+      - Key-value stores: how-to/own-store.md
+      - Other servers: how-to/own-server.md
+      - Asyncio services: how-to/own-service.md
+      - Applications: how-to/applications.md
+      - Maelstrom programs: how-to/maelstrom.md
+      - Databases: how-to/databases.md
+      - Running clusters: how-to/your-cluster.md
+      - Workloads and models: how-to/workloads.md
   - Reference:
       - reference/commands.md
-      - reference/api.md
-      - reference/stores.md
-      - reference/adapters.md
+      - reference/campaigns.md
       - reference/faults.md
+      - reference/workloads.md
       - reference/limits.md
+      - reference/reports.md
+      - reference/external-traces.md
+      - reference/results.md
       - reference/models.md
       - reference/histories.md
-      - reference/results.md
-      - reference/external-traces.md
-  - Explanation:
+      - reference/api.md
+      - reference/nodes.md
+      - reference/stores.md
+      - reference/adapters.md
+  - Background:
       - explanation/concepts.md
-      - explanation/search.md
       - explanation/coming-from.md
+      - explanation/search.md
       - explanation/measured.md
       - explanation/findings.md

@@ -1,8 +1,10 @@
-"""Runs the commands that the README and the manual show, and writes their output anew: python docs/transcripts.py
+"""Runs the commands that the README and the manual show, and updates their output.
+
+    python docs/transcripts.py [SESSION...]
 
 A transcript is a block of `console` below the line `<!-- transcript -->`. With `<!-- transcript: PATTERN -->`, it shows
-only the lines of output that match the regular expression. The other steps of a reader are followed too: a block
-after "this as `NAME`:" is saved, and a block of `diff` is applied.
+only the lines of output that match the regular expression. The reader's other steps are followed too: a block
+after "this as `NAME`:" is saved, one after "Append this to `NAME`:" is appended, and a `diff` block is applied.
 """
 
 import os
@@ -17,12 +19,13 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 STEP = re.compile(
     r"<!-- transcript(?:: (?P<shown>[^\n]*))? -->\n```console\n(?P<transcript>.*?)```"
-    r"|this as `(?P<name>[\w.]+)`:\n\n```\w*\n(?P<content>.*?)```"
+    r"|(?:this as|(?P<appends>Append) this to) `(?P<name>[\w.]+)`:\n\n```\w*\n(?P<content>.*?)```"
     r"|```diff\n(?P<diff>.*?)```",
     re.DOTALL,
 )
 RUN_ID = re.compile(r"\b[0-9a-f]{12}\b")
 TIME = re.compile(r"\b\d[\d.–]* ?[mµ]?s\b(?: \(\d+:\d\d:\d\d\))?")
+ELAPSED = re.compile(r"(\b(?:passed|failed|inconclusive)\b.*? in )\d.*")
 TIME_COLUMN = re.compile(r"^([> ]) +\d+\.\d  ", re.MULTILINE)
 
 
@@ -40,13 +43,19 @@ SESSIONS = {
         ("docs/tutorial/find.md", "docs/tutorial/fix.md", "docs/tutorial/campaign.md"), has_servers=True
     ),
     "readme": Session(("README.md",)),
-    "demo": Session(("docs/how-to/failures.md",)),
+    "nodes": Session(("docs/tutorial/nodes.md",)),
+    "bundled": Session(("docs/how-to/bundled.md",)),
+    "campaigns": Session(("docs/how-to/campaigns.md",)),
+    "failures": Session(("docs/how-to/failures.md",)),
+    "store": Session(("docs/how-to/own-store.md",), has_servers=True),
     "history": Session(("docs/how-to/check.md",)),
 }
 
 
 def current(session: Session, folder: Path) -> dict[Path, str]:
     """The text of each page of the session, with the output that its commands give now."""
+    # The default limit would end shrinking earlier on a slower machine.
+    (folder / "pyproject.toml").write_text('[tool.splitbrain]\nshrink-time = "10m"\n')
     reader = Reader(folder, hides_times=session.has_servers)
     return {ROOT / page: STEP.sub(reader.follow, (ROOT / page).read_text("utf-8")) for page in session.pages}
 
@@ -61,24 +70,28 @@ class Reader:
     def follow(self, step: re.Match[str]) -> str:
         """Carry out a step. Returns its text, with the present output of its commands."""
         if step["name"]:
-            (self._folder / step["name"]).write_text(step["content"])
+            file = self._folder / step["name"]
+            earlier = f"{file.read_text()}\n\n" if step["appends"] else ""
+            file.write_text(earlier + step["content"])
         elif step["diff"]:
             self._apply(step["diff"])
         else:
-            lines = (f"$ {each}\n{_excerpt(self._run(each), step['shown'] or '')}" for each in _commands(step))
+            lines = (f"$ {each}\n{_excerpt(self.run(each), step['shown'] or '')}" for each in _commands(step))
             return step[0].replace(step["transcript"], "".join(lines))
         return step[0]
 
-    def _run(self, command: str) -> str:
+    def run(self, command: str) -> str:
+        """Run a shell command. Returns its output without the parts that vary between machines."""
         environment = {name: value for name, value in os.environ.items() if not name.startswith("SPLITBRAIN_")}
         environment["SPLITBRAIN_DATE"] = "seeded"  # Else the output would change each day.
+        environment["SPLITBRAIN_JOBS"] = "1"
         environment["COLUMNS"] = "120"  # Trace rows are cut to the terminal's width.
         environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         done = subprocess.run(command, shell=True, cwd=self._folder, env=environment, capture_output=True, text=True)
         if done.returncode and (done.returncode != 1 or not done.stdout):  # A failure that was found exits with 1.
             raise RuntimeError(f"`{command}` has exited with {done.returncode}:\n{done.stdout}{done.stderr}")
         self._folder = self._folder.joinpath(*re.findall(r"\bcd (\S+)", command))
-        output = RUN_ID.sub("ID", done.stdout)
+        output = ELAPSED.sub(r"\1… s", RUN_ID.sub("ID", done.stdout))
         return TIME.sub("… s", TIME_COLUMN.sub(r"\1 …  ", output)) if self._hides_times else output
 
     def _apply(self, diff: str) -> None:

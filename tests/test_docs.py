@@ -15,7 +15,7 @@ from samples.handmade import build
 import splitbrain
 from splitbrain import check
 from splitbrain.bench.cli.campaign_file import read
-from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS
+from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS, system
 from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import Moment
@@ -80,7 +80,7 @@ def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> 
 
 
 def test_the_file_of_a_campaign_is_as_it_is_described(tmp_path: Path) -> None:
-    (example,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/how-to/campaigns.md").read_text(), flags=re.DOTALL)
+    (example,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/campaigns.md").read_text(), flags=re.DOTALL)
     (tmp_path / "campaign.toml").write_text(example)
     assert len(read(tmp_path / "campaign.toml").tests) == 9
 
@@ -131,8 +131,23 @@ def test_the_table_of_findings_names_each_folder_with_a_report_and_a_script() ->
         assert sorted(path.parent.name for path in FINDINGS.glob(f"*/{file}")) == sorted(named)
 
 
-def test_the_readme_is_short() -> None:
-    assert len((ROOT / "README.md").read_text().splitlines()) <= 70
+def test_the_first_screen_of_the_readme_gets_a_new_user_started() -> None:
+    first_screen = "\n".join((ROOT / "README.md").read_text().splitlines()[:30])
+    for expected in (
+        "linearizable",
+        "&& splitbrain demo",
+        "&& pytest",
+        "$ splitbrain campaign primary_backup paxos sharded",
+        "](docs/images/trace.png)",
+    ):
+        assert expected in first_screen
+
+
+def test_the_planted_bugs_of_the_stores_are_counted_correctly() -> None:
+    counts = {name: len(system(name).bugs) for name in ("primary_backup", "paxos", "sharded")}
+    rows = re.findall(r"^\| `(\w+)` \|.*\| (\d+) \|", (ROOT / "docs/how-to/bundled.md").read_text(), re.MULTILINE)
+    assert {name: int(count) for name, count in rows} == counts
+    assert f"{sum(counts.values())} planted bugs" in (ROOT / "README.md").read_text()
 
 
 def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
@@ -156,7 +171,7 @@ def test_the_generated_parts_are_current() -> None:
 
 
 def test_the_invariant_of_the_manual_holds_for_raft_and_finds_two_leaders(monkeypatch: pytest.MonkeyPatch) -> None:
-    section = (ROOT / "systems/TEACHING.md").read_text().partition("### Invariants")[2]
+    section = (ROOT / "docs/reference/nodes.md").read_text().partition("## Invariants")[2]
     example = re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0]
     module = ModuleType("watched")
     monkeypatch.setitem(sys.modules, module.__name__, module)

@@ -19,9 +19,7 @@ from splitbrain.bench.worlds.simulated import Simulation
 
 ROOT = Path(__file__).parents[1]
 GUIDES = (ROOT / "docs/how-to" / f"{name}.md" for name in ("own-server", "workloads"))
-TEACHING = (ROOT / "systems/TEACHING.md").read_text()
-NODES = TEACHING[TEACHING.index("## Write nodes and invariants") : TEACHING.index("## Nodes")]
-PAGE = "\n".join([*(guide.read_text() for guide in GUIDES), NODES])
+PAGE = "\n".join(guide.read_text() for guide in GUIDES)
 FILES = dict(re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PAGE, re.DOTALL))
 SHELL = "".join(re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL))
 COMMANDS = re.findall(r"^splitbrain run (?!.*--until-failure|.*# fails)([^#\n]*)", SHELL, re.MULTILINE)
@@ -82,7 +80,7 @@ def test_the_weak_setting_of_the_page_fails(
 
 
 def test_the_page_and_the_projects_are_one() -> None:
-    files = (path for kind in ("server", "nodes") for path in (TEMPLATES / kind).glob("*.py"))
+    files = (TEMPLATES / "server").glob("*.py")
     written = {path.name: path.read_text() for path in files if not path.name.startswith("test_")}
     assert {name: written[name] for name in written.keys() - UNSHOWN}.items() <= FILES.items()
 
@@ -151,12 +149,19 @@ def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch
     assert sum(map(bool, results.values())) > len(SEEDS) * 3 / 4
 
 
+@pytest.mark.slow
+def test_the_nodes_run_as_real_processes(tmp_path: Path) -> None:
+    shutil.copy(TEMPLATES / "nodes/nodes.py", tmp_path)
+    output = called(tmp_path, "splitbrain", "run", "nodes.py", "--mode", "real", "--seed", "1", "--time", "5s")
+    assert re.search("^VALID", output, re.MULTILINE)
+
+
 def test_the_node_of_the_reference_page_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    (code,) = re.findall(r"```python\n(.*?)```", TEACHING.partition("## Nodes")[2], re.DOTALL)
+    code = re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/nodes.md").read_text(), re.DOTALL)[0]
     module = ModuleType("reference_page")
     monkeypatch.setitem(sys.modules, module.__name__, module)
     exec(code, vars(module))
     servers = {"s1": module.Watcher, "s2": module.Watcher}
     simulation = Simulation(Deployment(servers, {}, ClientNode), 0, 1, model=FaultModel({}, None, ""))
     simulation.advance(250_000_000)
-    assert [line.split(" ", 1)[1] for line in simulation.logs["s1"]] == ["heard of 0 others"] * 2
+    assert [line.split(" ", 1)[1] for line in simulation.logs["s1"]] == ["heard from 0 others"] * 2

@@ -16,10 +16,23 @@ TRANSCRIPTS = runpy.run_path(str(DOCS / "transcripts.py"))
 
 
 @pytest.mark.parametrize(
-    ("page", "adapter"), [("tutorial/find.md", "c/kv.py"), ("how-to/own-service.md", "service/tested.py")]
+    ("page", "adapter"),
+    [
+        ("tutorial/find.md", "c/kv.py"),
+        ("how-to/own-service.md", "service/tested.py"),
+        ("how-to/own-store.md", "store/kvstore.py"),
+    ],
 )
 def test_a_page_shows_the_adapter_that_new_writes(page: str, adapter: str) -> None:
     assert f"```python\n{(TEMPLATES / adapter).read_text()}```" in (DOCS / page).read_text()
+
+
+def test_the_nodes_tutorial_builds_the_template(tmp_path: Path) -> None:
+    reader = TRANSCRIPTS["Reader"](tmp_path, hides_times=False)
+    for step in TRANSCRIPTS["STEP"].finditer((DOCS / "tutorial/nodes.md").read_text()):
+        if not step["transcript"]:
+            reader.follow(step)
+    assert (tmp_path / "nodes.py").read_text() == (TEMPLATES / "nodes/nodes.py").read_text()
 
 
 @pytest.mark.slow

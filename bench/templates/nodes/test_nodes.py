@@ -1,8 +1,8 @@
-"""The nodes in the simulator, as a test for pytest: each seed is another run."""
+"""Tests the store in the simulator. Each seed produces different faults."""
 
 import splitbrain
 
 
 @splitbrain.seeds(10)
-def test_nothing_is_lost_whatever_the_seed(seed: int) -> None:
+def test_the_store_is_linearizable(seed: int) -> None:
     splitbrain.verify(system="nodes:system", seed=seed)

@@ -86,8 +86,9 @@ def test_a_campaign_of_a_service_lists_unreached_code_also_after_a_resume(tmp_pa
 def test_a_series_of_a_users_nodes_has_only_their_files(tmp_path: Path) -> None:
     splitbrain(tmp_path, "new mine --kind nodes")
     found = json.loads(splitbrain(tmp_path / "mine", "run nodes:system --seed 1 --faults none --coverage --json"))
-    (unreached,) = (each for each in found["coverage"]["nodes:system"]["unreached"] if "done" in each["code"])
-    assert (unreached["file"], unreached["function"], unreached["what"]) == ("nodes.py", "Server.on_Ask", "never true")
+    (unreached,) = (each for each in found["coverage"]["nodes:system"]["unreached"] if "< before" in each["code"])
+    assert (unreached["file"], unreached["function"]) == ("nodes.py", "MonotonicVersions.observe")
+    assert unreached["what"] == "never true"
     assert found["coverage"]["nodes:system"]["files"] == 1
 
 
