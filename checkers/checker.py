@@ -22,19 +22,18 @@ BYTES: Final = 2 * 1024**3
 
 @dataclass(frozen=True)
 class Budget:
-    """The limits at which a check answers `unknown`; None for no limit.
+    """Resource limits for a check, which returns `unknown` if it exceeds one. None means no limit.
 
-    `seconds` is wall-clock time for the whole history, `configurations` the number of search states that may be held
-    at once for one key, `bytes` the memory that native searches may hold at once.
-
-    `cancel()`, called in another thread, ends the checks that this budget was given to within a moment.
+    `seconds` limits wall-clock time for the whole history, `configurations` the search states held per key
+    (`--max-states`), and `bytes` the memory of native searches. Call `cancel()` from another thread to stop all checks
+    that use this budget.
     """
 
     seconds: float | None = SECONDS
     configurations: int | None = CONFIGURATIONS
     bytes: int | None = BYTES
     stop: bytearray = field(default_factory=lambda: bytearray(1), compare=False, repr=False)
-    """One byte, which searches look at: 1 ends them."""
+    """A one-byte flag that searches poll: 1 stops them."""
 
     if TYPE_CHECKING:
 
@@ -57,12 +56,12 @@ class Budget:
             object.__setattr__(self, name, None if amount is None else int(amount))
 
     def cancel(self) -> None:
-        """Have checks with this budget answer `unknown`, unless they have decided already."""
+        """Make unfinished checks that use this budget return `unknown`."""
         self.stop[0] = 1
 
     @property
     def cancelled(self) -> bool:
-        """Whether somebody has called `cancel`."""
+        """Whether `cancel` was called."""
         return bool(self.stop[0])
 
 
@@ -97,9 +96,9 @@ class Stream(Protocol):
 
 
 class Checker(Protocol):
-    """Judges a whole history. Knows nothing of the system that produced it.
+    """Checks a complete history, independently of the system that produced it.
 
-    It may declare its operations with a method `signatures(history)` (signatures.py). The gate then refuses others.
+    An optional `signatures(history)` method declares the supported operations. All others are then rejected.
     """
 
     @property

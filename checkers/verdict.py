@@ -19,7 +19,7 @@ SHOWN: Final = 10
 
 
 class Validity(StrEnum):
-    """`unknown` never counts as a pass."""
+    """A checker's result: valid, invalid or unknown. `unknown` never counts as a pass."""
 
     VALID = "valid"
     INVALID = "invalid"
@@ -73,25 +73,23 @@ class StuckPoint:
 
 @dataclass(frozen=True, repr=False)
 class Evidence:
-    """Operations of one key that cannot be linearized, reached from the whole history by sound relaxations only.
+    """A counterexample: non-linearizable operations on one key, derived from the history by sound relaxations only.
 
-    `optional` holds the indexes of those operations that are kept as "may have happened at any time after the call, or
-    never". With `cut`, only what happened before that position in the order of events is looked at: operations
-    invoked later are left out, those still open there are optional. `relaxed` holds operations that take the place of
-    those with their index and say less: one that only leaves the state that the recorded one left, whatever it found,
-    or, with `elements`, one that tells only of these elements. `context` holds the indexes of operations that only
-    explain, and constrain nothing (a refused write that became visible).
-
-    `anomaly` is the name of the pattern ("stale read", "value nobody wrote", …), `culprit` the index of the operation
-    at which a reader should look first, `states` what the state can have been just before it returned, in words, given
-    these operations, and `answers` what it could have answered, given all other answers: empty if not verified.
-    `formerly` is the less exact name that earlier versions gave to this anomaly; "" if they gave the same.
-
-    If no short proof is found, `stuck` describes the point where the search got stuck. `is_proof` is false if the
-    `operations` only illustrate the violation, and the verdict also rests on the rest of the history.
-
-    Of transactions, the checker itself says what is wrong, in `sentences`, the first of which sums it up. They call the
-    operations T1, T2, … in their order here. `cycle` says why each comes before the next, the last before the first.
+    Attributes:
+        optional: Indexes of operations that may take effect at any time after their call, or never.
+        cut: A position in the event order. Later invocations are omitted, and operations still pending are optional.
+        relaxed: Weaker replacements for the operations with the same index. Each only produces the recorded state
+            without observing anything or, with `elements`, is restricted to those elements.
+        context: Indexes of operations that explain but do not constrain, such as a failed write that took effect.
+        anomaly: The name of the pattern, such as "stale read".
+        culprit: The index of the operation to look at first.
+        states: Descriptions of the possible states just before the culprit returned, given these operations.
+        answers: The culprit's allowed results, given all other results. Empty if not verified.
+        formerly: The anomaly's less specific name in earlier releases, or "".
+        stuck: Where the search got stuck, if no short proof was found.
+        is_proof: False if `operations` only illustrate the violation, and the verdict depends on the full history.
+        sentences: For transactions, a summary followed by details. The operations are called T1, T2, … in order.
+        cycle: For transactions, why each precedes the next, and the last precedes the first.
     """
 
     key: Value
@@ -120,7 +118,7 @@ class Evidence:
 
     @property
     def constraints(self) -> tuple[Operation, ...]:
-        """What has to be linearized: nothing of the context, relaxed and optional operations as they are taken."""
+        """The operations to linearize, with relaxations applied and without the context."""
         instead = {operation.index: operation for operation in self.relaxed}
         taken = (instead.get(each.index, each) for each in self.operations if each.index not in self.context)
         return tuple(weakened(each) if each.index in self.optional else each for each in taken)
@@ -145,10 +143,10 @@ class Violation:
 
 @dataclass(frozen=True, repr=False)
 class Verdict:
-    """The judgement of one checker on one history.
+    """The result of one checker on one history.
 
-    `reason` is one sentence for people. `details` is JSON-like data for `results.json`. `judged` is the number of
-    answered operations that the checker judged. A checker may leave it out, and the gate (gate.py) then counts them.
+    `reason` is a one-sentence explanation. `details` is JSON-like data for `results.json`. `judged` is the number of
+    completed operations that were checked; Splitbrain counts them if the checker omits it.
     """
 
     checker: str
@@ -166,7 +164,7 @@ class Verdict:
 
     @property
     def grade(self) -> str:
-        """The validity as a word. The verdict of `check` may also have another grade of a run, such as `vacuous`."""
+        """The verdict as a string. `check` may also return a run's verdict, such as `vacuous`."""
         return self.validity.value
 
     def __bool__(self) -> bool:
@@ -182,9 +180,9 @@ class Verdict:
         return cast(str, resolve("splitbrain.reports.notebook:verdict_html")(self, self._history))
 
     def explain(self, history: History | None = None) -> str:
-        """The evidence in words: what is wrong, and the operations that show it; "" if nothing is.
+        """Describe the violation and its counterexample, or return "" if there is none.
 
-        `history` is the one that was judged. It can be left out where `splitbrain.check` gave the verdict.
+        `history` is the checked history. It is optional for a verdict from `splitbrain.check`.
         """
         known = self._history if history is None else history
         if known is None:
@@ -196,7 +194,7 @@ class Verdict:
         return "\n".join(resolve("splitbrain.reports.explain:explain")(self, known))
 
     def of(self, history: History) -> "Verdict":
-        """This verdict with the history that it is about, which a notebook shows with it."""
+        """Return this verdict with its history attached, for display in notebooks."""
         remembering = replace_data(self)
         object.__setattr__(remembering, "_history", history)
         return remembering

@@ -32,11 +32,14 @@ H = TypeVar("H", bound="History")
 class History:
     """The operations and faults of one run.
 
-    `operations` are in the order of their invocations, `nemesis` in the order of the journal. `warnings` are sentences
-    about what a loader had to leave out or to rearrange. Where `coarse`, events are in the order of their times, and
-    nobody knows the order of those of different processes at one time. `initial` is what each object held at first, if
-    the recorder says so. `labels` has the names of clients and the kind of times in the file, for reports.
-    `source` says where the history came from; its parts keep that.
+    Attributes:
+        operations: The operations, in invocation order.
+        nemesis: The fault events, in recorded order.
+        warnings: Descriptions of anything that the loader omitted or reordered.
+        coarse: Whether events are ordered only by timestamp, so that ties between processes have no known order.
+        initial: The initial value of each object, if recorded.
+        labels: The file's client names and timestamp format, for reports.
+        source: Where the history came from. Slices and filtered histories inherit it.
     """
 
     operations: tuple[Operation, ...] = ()
@@ -79,10 +82,10 @@ class History:
     def from_events(cls, events: Iterable[Event], warnings: Sequence[str] = ()) -> "History":
         """Pair invocations with completions; the order of `events` is the real-time order.
 
-        Raises `HistoryError` where the events cannot have been recorded by one recorder: a completion without its
-        invocation, of another process or earlier than it; a second completion; an operation number used twice; a
-        process that invokes while its last operation is open or after one that ended `info`, but for locks; a key
-        that is not null, an integer, a string or a list of those; anything that is not a value (see `to_value`).
+        Raises `HistoryError` if the events are inconsistent: a completion without its invocation, of another process or
+        earlier than it; a second completion; an operation number used twice; a process that invokes while its last
+        operation is pending or after one that ended `info`, except for locks; a key that is not null, an integer, a
+        string or a list of those; anything that is not a value (see `to_value`).
         """
         if not isinstance(events, Iterable):
             raise mistaken("History.from_events() takes events", events, as_history(events))
@@ -113,7 +116,7 @@ class History:
 
     @property
     def reading(self) -> Reading | None:
-        """How the file of another recorder was read."""
+        """How a file in a third-party format was interpreted."""
         return self.source.reading
 
     @property
@@ -123,7 +126,7 @@ class History:
 
     @property
     def null_stands_for(self) -> int | None:
-        """The first value that the format of its file prescribes."""
+        """The initial value that the file format prescribes."""
         return self.source.null_stands_for
 
     @property
@@ -148,7 +151,7 @@ class History:
 
     @cached_property
     def outline(self) -> Columns:
-        """The same, for passes that ask for few values: these may be read from a file one by one."""
+        """Like `columns`, but values may be read lazily from the file. For passes that need few of them."""
         return self.columns
 
     @cached_property
@@ -158,7 +161,7 @@ class History:
 
     @cached_property
     def is_whole(self) -> bool:
-        """Whether this is no part of another history: then `index` is each operation's place in this one."""
+        """Whether this is a complete history rather than a subset, so that `index` is each operation's position."""
         return all(operation.index == place for place, operation in enumerate(self.operations))
 
     def __eq__(self, other: object) -> bool:
@@ -195,7 +198,7 @@ class History:
         return self._by_process
 
     def at(self, places: Iterable[int]) -> tuple[Operation, ...]:
-        """The operations at these places; where the history is in columns, no others are made."""
+        """The operations at these positions, without materializing the others."""
         return tuple(map(self.operations.__getitem__, places))
 
     @cached_property
@@ -233,11 +236,11 @@ class History:
         return cast(str, resolve("splitbrain.reports.notebook:history_html")(self))
 
     def filter(self, keep: Callable[[Operation], bool] | None = None, /, **fields: object) -> "History":
-        """The history of some operations only: those of which `keep` is true, and whose fields have these values.
+        """Return a history of the operations for which `keep` is true and whose fields have these values.
 
-        `history.filter(key="x", f="read")`, `history.filter(lambda operation: operation.invoked < 10**9)`. A set stands
-        for any of several values: `history.filter(f={"read", "write"})`. Operations keep their numbers, and what the
-        nemesis did stays. Raises UsageError for a field that operations do not have, or a value that it never has.
+        `history.filter(key="x", f="read")`, `history.filter(lambda operation: operation.invoked < 10**9)`. A set
+        matches any of several values: `history.filter(f={"read", "write"})`. Operations keep their numbers, and fault
+        events are preserved. Raises UsageError for an unknown field or an impossible value.
         """
         if keep is not None and not callable(keep):
             raise mistaken("filter() takes a function of an operation, or fields, as in filter(key='x')", keep)
@@ -257,39 +260,39 @@ class History:
         return cast("Axes", resolve("splitbrain.reports.plot:latencies")(self, axes))
 
     def to_porcupine(self) -> list[Any]:
-        """The operations for porcupine-py: inputs are `(f, key, input)`, and refused operations are left out."""
+        """The operations for porcupine-py: inputs are `(f, key, input)`, and failed operations are omitted."""
         return cast(list[Any], resolve("splitbrain.checkers.linearizability.as_porcupine:operations")(self))
 
     def with_operations(self, operations: Iterable[Operation]) -> "History":
-        """The same history of other operations: some of its own, or its own in other words."""
+        """Return a copy with a subset or a translation of its operations."""
         return History._unchecked(**self._facts(), operations=tuple(operations))
 
     def with_columns(self, columns: Columns, *warnings: str) -> "History":
-        """The same history of operations in other words, with further warnings."""
+        """Return a copy with translated operations and additional warnings."""
         return InColumns._unchecked(**self._facts(), columns=columns).with_warnings((*self.warnings, *warnings))
 
     def with_warnings(self, warnings: Iterable[str]) -> "History":
-        """The same history with these warnings in place of its own."""
+        """Return a copy with its warnings replaced."""
         return self._with(warnings=tuple(warnings))
 
     def with_initial(self, initial: Value) -> "History":
-        """The same history with these first values."""
+        """Return a copy with these initial values."""
         return self.with_columns(self.columns)._with(initial=initial)
 
     def with_labels(self, labels: Labels) -> "History":
-        """The same history, with the names of clients and the kind of times that its file has."""
+        """Return a copy with these client names and this timestamp format."""
         return self._with(labels=labels)
 
     def with_source(self, **facts: Any) -> "History":
-        """The same history with other facts in its source, as in `with_source(began=0)`."""
+        """Return a copy with updated source metadata, as in `with_source(began=0)`."""
         return self._with(source=replace(self.source, **facts))
 
     def with_reading(self, reading: Reading) -> "History":
-        """The same history with the reading that gave it, and with a warning for each open question."""
+        """Return a copy with this field mapping, and a warning for each ambiguity."""
         return self.with_columns(self.columns, *map(str, reading.questions)).with_source(reading=reading)
 
     def with_reader(self, read: "Callable[[Options], History]") -> "History":
-        """The same history with the function that reads its file again, with further options."""
+        """Return a copy with a function that rereads its file with additional options."""
         loaded = self.with_columns(self.columns)
         return loaded.with_source(file=File(read, loaded))
 
@@ -303,18 +306,18 @@ class History:
 
     @classmethod
     def from_records(cls, records: Iterable[object], fields: Spelled = "", answers: Spelled = "") -> "History":
-        """The history in a list of dictionaries, dataclasses or named tuples, one for each operation or event.
+        """Build a history from dictionaries, dataclasses or named tuples, one per operation or event.
 
-        `{"client": 0, "op": "write", "value": 3, "start": 0.1, "end": 0.2}`: their fields may have any names that those
-        of files may have, and `fields` says what is not understood, as in `{"client": "worker"}`.
+        Example record: `{"client": 0, "op": "write", "value": 3, "start": 0.1, "end": 0.2}`. Field names are inferred
+        as for files. Use `fields` to map unrecognized ones, as in `{"client": "worker"}`.
         """
         return cast(History, resolve("splitbrain.histories.dictionaries:from_records")(records, fields, answers))
 
     @classmethod
     def from_pandas(cls, frame: "pd.DataFrame", fields: Spelled = "", answers: Spelled = "") -> "History":
-        """The history in a data frame: one of `to_pandas`, or a row for each operation or event of any recorder.
+        """Build a history from a DataFrame with one row per operation or event, such as the output of `to_pandas`.
 
-        `fields` says what columns mean that are not understood, as in `"client=worker,input=argument"`, or a mapping.
+        `fields` maps unrecognized columns, as a mapping or as in `"client=worker,input=argument"`.
         """
         return cast(History, resolve("splitbrain.histories.table:from_pandas")(frame, fields, answers))
 

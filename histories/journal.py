@@ -12,13 +12,13 @@ from .formats.jsonl import to_header, to_line
 
 
 class Journal(Protocol):
-    """Takes the events of one run in the order in which they happen."""
+    """Records the events of one run in order."""
 
     def write(self, event: Event) -> None:
-        """Record the event after all those before it."""
+        """Append the event."""
 
     def close(self) -> None:
-        """Take no more events. Closing twice does nothing."""
+        """Stop accepting events. Closing twice has no effect."""
 
 
 class MemoryJournal:
@@ -28,7 +28,7 @@ class MemoryJournal:
         self.events: list[Event] = []
 
     def write(self, event: Event) -> None:
-        """Record the event after all those before it."""
+        """Append the event."""
         self.events.append(event)
 
     def close(self) -> None:
@@ -42,10 +42,11 @@ BINARY: Final = getattr(os, "O_BINARY", 0)
 class FileJournal:
     """Appends the events to a new file, in the format that `histories.store.load` calls `splitbrain`.
 
-    Each event is handed to the operating system as one whole line when it is written, so a killed process loses at
-    most part of its last line. (A machine that loses power may lose more: nothing is synced to the disk.)
+    Each event is handed to the operating system as one whole line when it is written, so a killed process loses at most
+    part of its last line. (A machine that loses power may lose more: nothing is synced to the disk.)
 
-    Raises `RunDirectoryError` if the file exists already or cannot be created, UsageError for what is no path.
+    Raises `RunDirectoryError` if the file already exists or cannot be created, and UsageError if the argument is not a
+    path.
     """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
@@ -62,16 +63,16 @@ class FileJournal:
         self._append(to_header())
 
     def write(self, event: Event) -> None:
-        """Record the event after all those before it.
+        """Append the event.
 
-        Raises `RunDirectoryError` if it cannot be written whole. What was recorded before stays readable, and the
-        journal takes no further events, as they would belong to a history with a hole. Raises `HistoryError`, and
-        writes nothing, if the event holds something that is not a value.
+        Raises `RunDirectoryError` if it cannot be written completely. Earlier events remain readable, and later ones
+        are rejected, because the history would have a gap. Raises `HistoryError`, without writing, if the event
+        contains something that is not a `Value`.
         """
         self._append(to_line(event))
 
     def close(self) -> None:
-        """Take no more events. Closing twice does nothing."""
+        """Stop accepting events. Closing twice has no effect."""
         file, self._file = self._file, -1
         if file != -1:
             os.close(file)

@@ -31,17 +31,17 @@ WRITERS: Final = {"splitbrain": ".formats.jsonl:write", "jepsen": ".formats.jeps
 def load(
     path: str | os.PathLike[str], format: str | None = None, fields: Spelled = "", answers: Spelled = ""
 ) -> History:
-    """Load the history in a file or a run directory.
+    """Load a history from a file or a run directory.
 
-    The history's `reading` says how the file was interpreted, and its `warnings` say what was left out, reordered or
+    The history's `reading` says how the file was interpreted, and its `warnings` say what was omitted, reordered or
     ambiguous. A file that cannot be read raises HistoryError, with the path, the line and the reason. A bad argument
     raises UsageError.
 
     Args:
         path: The file or the run directory. `-` is standard input.
         format: The name of the format. By default it is detected from the content.
-        fields: The meaning of the file's fields, as in `"client=worker,input=args.value"`, or as a mapping.
-        answers: The meaning of the file's words, as in `"N/A=null"`, or as a mapping.
+        fields: The field mapping, as in `"client=worker,input=args.value"`, or as a mapping.
+        answers: The meaning of status and response strings, as in `"N/A=null"`, or as a mapping.
     """
     try:
         history = load_with(path, format, options := parse(fields, answers))
@@ -91,12 +91,12 @@ def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
 
 
 def save(history: History, path: str | os.PathLike[str], format: str | None = None) -> None:
-    """Write the history to the file, in our own format, in place of what was there: `load` gives an equal one.
+    """Write the history to a file in Splitbrain's format, from which `load` returns an equal history.
 
-    With format `jepsen`, or to a file called `.edn`, it becomes a history.edn, which Knossos and Elle read (see
-    `formats.jepsen.write`); warnings are not in it. A file called `.gz`, `.bz2` or `.xz` is compressed. The file is
-    replaced only when all is written. Raises `RunDirectoryError` if it cannot be, `HistoryError` if the history holds
-    something that is not a value, `UsageError` for any other format.
+    With format `jepsen` or an `.edn` suffix, writes EDN for Knossos and Elle, without the warnings. A `.gz`, `.bz2` or
+    `.xz` suffix enables compression. An existing file is replaced only after the write succeeds. Raises
+    `RunDirectoryError` if writing fails, `HistoryError` if the history contains something that is not a `Value`, and
+    `UsageError` for an unknown format.
     """
     if not isinstance(history, History):
         raise mistaken("save() takes a history and a path, as in save(history, 'history.jsonl')", history)

@@ -89,7 +89,7 @@ def test_what_is_meant_counts(own: Workload, grade: str, reason: str) -> None:
 @pytest.mark.parametrize(
     ("own", "message"),
     [
-        (no_calls, r"the `calls` of workload .*:no_calls gave <.*Asking object .*, not a splitbrain.Calls"),
+        (no_calls, r"the `calls` of workload .*:no_calls returned <.*Asking object .*, not a splitbrain.Calls"),
         (unjudged, r"workload .*:unjudged has no checkers: add at least one to `checkers`"),
     ],
 )

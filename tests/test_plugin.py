@@ -136,7 +136,7 @@ def test_a_new_project_replaces_nothing(
     assert main.run(["new", "other", "--kind", "sever"]) == 254
     assert capsys.readouterr().err == (
         "splitbrain: tickets.py/inside: cannot be written: Not a directory\n"
-        "splitbrain: --kind sever: there are store, service, server, c, compose, maelstrom, nodes\n"
+        "splitbrain: --kind sever: choose from store, service, server, c, compose, maelstrom, nodes\n"
     )
 
 

@@ -76,7 +76,7 @@ LONGEST_NAME: Final = 40
         "splitbrain campaign nightly.toml --resume",
     ),
     groups=OF_TESTS,
-    common=COMMON_OF_TESTS,
+    common=f"{COMMON_OF_TESTS} --junit",
 )
 @click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...", shell_complete=completion.systems)
 @length(

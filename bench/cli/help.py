@@ -23,7 +23,7 @@ OF_TESTS: Final[Groups] = {
 
 COMMON_OF_TESTS: Final = (
     "--seed --seeds --until-failure --for --name --jobs --bug --servers --option --binary --mode --workload "
-    "--faults --time --verbose --json --junit"
+    "--faults --time --verbose --json"
 )
 """The flags that `--help` shows for a command that runs tests."""
 

@@ -53,12 +53,10 @@ UNSETTLED = "no linearization was found, but a client's consecutive operations s
 
 
 def linearizable(model: Model | str, engine: str | None = None) -> Checker:
-    """Make a checker of whether a history is linearizable with regard to the model.
+    """Create a linearizability checker for a model, or for a model name as in `splitbrain check --model`.
 
-    `model` may be a name, as `splitbrain check --model` takes it.
-
-    `engine` names one of ENGINES (engines/table.py), which is then used alone; without it each object gets the
-    cheapest that applies. Raises UsageError if there is none of that name, and when checking, if it does not apply.
+    `engine` forces one algorithm, as `--engine` does. By default, each object uses the cheapest applicable one. Raises
+    UsageError for an unknown engine, or during the check if the engine does not apply.
     """
     if engine is not None and engine not in BY_NAME:
         raise UsageError(f"no engine named {engine!r}: choose one of {', '.join(BY_NAME)}")

@@ -26,7 +26,7 @@ NOTHING: Final = (None, "")
 
 
 def kv() -> Model:
-    """A string store with `put`, `append` and `get`, every string empty at first."""
+    """A string store with `put`, `append` and `get`. Every key starts as the empty string."""
     return Model(
         name="kv",
         functions=frozenset({"put", "append", "get"}),

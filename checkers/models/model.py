@@ -22,7 +22,7 @@ class Anything:
 
 
 ANY: Final = Anything()
-"""Stands for an output that the model leaves open, in a step."""
+"""A wildcard output in a model step: any result is allowed."""
 
 State: TypeAlias = Hashable
 Step: TypeAlias = "tuple[Hashable, State]"
@@ -86,49 +86,47 @@ class Adapted(Struct, frozen=True):
 
 @dataclass(frozen=True, repr=False)
 class Model:
-    """A sequential specification of one object, with hints that let checkers leave operations out.
+    """The sequential specification of one object, with optional hints that let checkers skip operations.
 
-    `step(state, operation)` gives the outputs that the operation may answer in that state, each with the state that
-    follows; it looks at `f`, at `input` and at what `beside` names, never at `output` or `outcome`. No step at all: not
-    possible in that state. States are hashable and never changed. `functions` are the `f` it knows.
+    `step(state, operation)` returns the allowed `(output, next_state)` pairs, or none if the operation is impossible in
+    that state. It may read `f`, `input` and the values of `beside`, but never `output` or `outcome`. States must be
+    hashable and immutable. `functions` is the set of supported operation names.
 
-    The hints must hold of every operation (of outcome `ok` or `info`), or verdicts are wrong; the defaults are safe.
+    These hints must hold for every `ok` or `info` operation, or verdicts will be wrong. The defaults are safe.
 
-    * `is_read(op)`: taking effect with the output that it answered, `op` leaves every state as it is.
-    * `is_reset(op)`: the state after `op`, answering as it did, is the same whatever the state before.
-    * `observes(op, mutator)`: the answer of `op` could have been another had `mutator` not taken effect. Precisely:
-      take a legal sequence, and leave out operations that none of those that stay observes, or that have a reset
-      between them and the observer which stays. What stays (and, when its outcome is unknown, changed the state) is
-      still legal. True is always safe.
-    * `marks(op)`: `observes` is false unless the two share a mark, which spares asking it for every pair.
-    * `access(op)`: for models whose state is one value that operations read and replace whole, how `op` does so.
+    - `is_read(op)`: with its recorded output, `op` leaves every state unchanged.
+    - `is_reset(op)`: with its recorded output, the state after `op` does not depend on the state before.
+    - `observes(op, mutator)`: the result of `op` could differ if `mutator` had not taken effect. Formally: from a legal
+      sequence, remove operations that no remaining operation observes, or that a remaining reset separates from their
+      observer. The remaining operations (those with unknown outcomes only if they changed the state) must still be
+      legal. True is always safe.
+    - `marks(op)`: `observes` is false unless both operations share a mark. This avoids testing every pair.
+    - `access(op)`: how `op` reads or replaces the state, for models whose state is a single value.
 
-    Three hints are for evidence alone; without them it is larger.
+    Three hints only make counterexamples smaller:
 
-    * `blind(op)`: an operation that observes nothing and leaves the state that `op` left, wherever `op` can have taken
-      effect with the output that it answered. None where there is none such.
-    * `among(operations)`: the same model, knowing that there are no operations on the object but these, so that
-      `is_reset` says more of them. (Who puts all keys that are ever used leaves nothing of what was there.)
-    * `narrowed(op, elements)`: the operation as it would be if the object held only these elements, each in `canonical`
-      form; None for one on another element. For objects that hold elements which have nothing to do with each other.
+    - `blind(op)`: an operation that observes nothing and produces the same state as `op`, wherever `op` is legal with
+      its recorded output. None if there is no such operation.
+    - `among(operations)`: the model under the assumption that these are the object's only operations, so that
+      `is_reset` holds more often. For example, writing every key in use is a reset.
+    - `narrowed(op, elements)`: the operation restricted to these elements, in `canonical` form, or None if it concerns
+      a different element. For collections of independent elements.
 
-    `specialised(operations)` is a model that gives the same verdict on these operations, all those on one object, and
-    is quicker to search. A model that has it may look at answers in `step`, so it cannot follow a run as it goes on.
+    Other fields:
 
-    `partition(op)` names the object that the operation is on: histories are judged one object at a time.
-
-    `agrees(answered, allowed)` says whether what an operation answered counts as an output that `step` gave.
-    `beside(op)` is what `step` looks at beside `f` and `input`; operations that are equal in all three step alike.
-
-    `adapt(model, history)` puts a history from elsewhere in the words of the model, before it is checked: operations
-    that it knows by another name, locks that the value names. It never changes what happened.
-
-    `summary` says in a line what the operations do, `others` are names of operations that `adapt` knows, and `assumes`
-    is what the model takes for granted and a reader of its verdict should know.
-
-    `anomaly(culprit, kept, operations)` names what is wrong, with operations that help to see it. `culprit` is the
-    operation at whose return the history could no longer be linearized, `kept` the operations (it among them) that show
-    this, `operations` all those of the object. Nothing depends on the name but what people read.
+    - `specialised(operations)`: a faster model with the same verdict on this complete set of an object's operations. A
+      model with this hook may read outputs in `step`, so it cannot check a live run.
+    - `partition(op)`: the object that the operation acts on. Each object is checked separately.
+    - `agrees(result, allowed)`: whether a recorded result matches an output from `step`.
+    - `beside(op)`: extra inputs to `step`. Operations with equal `f`, `input` and extra inputs must behave identically.
+    - `adapt(model, history)`: translates an imported history, such as its operation or lock names, before checking. It
+      must not change what happened.
+    - `summary`: a one-line description of the operations.
+    - `others`: additional operation names that `adapt` accepts.
+    - `assumes`: assumptions to display with the verdict.
+    - `anomaly(culprit, kept, operations)`: a display name for the violation, and operations that help explain it.
+      `culprit` is the operation whose return made the history non-linearizable, `kept` is the counterexample including
+      it, and `operations` are all operations on the object.
     """
 
     name: str
@@ -179,7 +177,7 @@ class Model:
         return not module.startswith(("splitbrain.checkers.models.", "splitbrain.bench.workloads."))
 
     def knowing(self, operations: Sequence[Operation]) -> "Model":
-        """The model with all that it can say of these operations, all those on one object."""
+        """The model refined for this complete set of an object's operations."""
         return self if self.among is None else self.among(operations)
 
     def __reduce__(self) -> "tuple[Callable[[bytes], Model], tuple[bytes]]":
@@ -189,9 +187,9 @@ class Model:
         return _received, (cloudpickle.dumps(vars(self)),)
 
     def after(self, state: State, operation: Operation) -> tuple[State, ...]:
-        """The states that may follow when the operation takes effect in `state` and answers as it did.
+        """The possible states after the operation takes effect in `state` with its recorded output.
 
-        None: it cannot. The output of an operation whose outcome is not `ok` is unknown, and matches all.
+        Empty if that is impossible. An operation whose outcome is not `ok` matches any output.
         """
         steps = self.step(state, operation)
         following = []

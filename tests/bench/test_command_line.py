@@ -676,7 +676,7 @@ def test_one_broken_plug_in_hides_no_other(capsys: pytest.CaptureFixture[str], m
     monkeypatch.setattr("splitbrain.bench.definition.catalogue.system_names", lambda: known)
     assert splitbrain("list", "systems") == 0
     out, err = capsys.readouterr()
-    assert out.startswith("Systems of installed packages\n  echo  ")
+    assert out.startswith("Systems from installed packages\n  echo  ")
     assert "there is no module nowhere" in err
 
 
