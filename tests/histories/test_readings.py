@@ -91,9 +91,9 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
     assert run(["check", table(tmp_path, text)]) == 2
     lines = re.findall(r"→ (\w+) +splitbrain (.*)", capsys.readouterr().out)
     for code, (grade, option) in enumerate((("valid", valid), ("invalid", invalid))):
-        grades = ("valid", "vacuous") if grade == "valid" else ("invalid",)  # A reading may leave only writes.
+        grades = ("valid", "inconclusive") if grade == "valid" else ("invalid",)  # A reading may leave only writes.
         [command] = [command for said, command in lines if said in grades and option in command]
-        assert run(shlex.split(command)) == (2 if ("vacuous", command) in lines else code)
+        assert run(shlex.split(command)) == (2 if ("inconclusive", command) in lines else code)
 
 
 @pytest.mark.parametrize(

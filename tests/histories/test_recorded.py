@@ -90,7 +90,7 @@ REAL = {
 def test_recordings_of_real_clusters(file: str, real_data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", str(real_data / "real" / file)]) == (0 if REAL[file] else 1)
     if file.startswith("nats2151"):
-        assert "refused, yet visible" in capsys.readouterr().out
+        assert "failed write took effect" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("folder", ["porcupine", "knossos", "adversarial", "real"])

@@ -55,7 +55,7 @@ def test_a_failure_shrinks_to_a_test_that_passes_with_the_correct_server(capsys:
     tests = [name for name in emitted if name.startswith("test_")]
     assert len(tests) == 2
     for name in tests:
-        with pytest.raises(AssertionError, match="See it again"):
+        with pytest.raises(AssertionError, match="splitbrain replay "):
             emitted[name]()
     Path("test_it.py").write_text(Path("test_it.py").read_text().replace("import forgetful", "import plain"))
     for name in tests:
