@@ -1,0 +1,75 @@
+"""Shrinking failures that depend on timing, and are therefore lost by most changes to a test."""
+
+from collections.abc import Callable
+
+import pytest
+from msgspec.structs import replace
+from stored_plans import stored
+
+from splitbrain import Outline, Plan, RunResult, Scene, Test, run
+from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.shrinking.checkpoint import Checkpoint
+from splitbrain.bench.shrinking.clues import clues_of, suspects
+from splitbrain.bench.shrinking.cuts import rerolled_cores
+from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.bench.shrinking.schedule import schedule
+from splitbrain.bench.shrinking.trials import Trials
+from splitbrain.bench.shrinking.workers import Workers
+
+PING = Test("ping_pong", seed=100, operations=5, faults="none")
+
+
+def trials_of(test: Test, fails: Callable[[Test], bool]) -> Trials:
+    """Real runs, of which `fails` decides whether they count as the failure."""
+
+    class Scripted(Investigation):
+        def is_reproduction(self, result: RunResult, *, in_race: bool = False) -> bool:
+            return fails(result.test)
+
+    investigation = Scripted()
+    investigation.subject = run(test)
+    trials = Trials(investigation, Workers(), Checkpoint())
+    trials.allow(10)
+    return trials
+
+
+def test_a_candidate_runs_with_its_own_seed() -> None:
+    trials = trials_of(PING, lambda test: test.seed == 101)
+    assert trials.first([PING, replace(PING, seed=101)])
+
+
+def test_a_step_continues_with_the_seed_that_failed_last() -> None:
+    trials = trials_of(PING, lambda test: test.seed == 2)
+    trials.take(lambda: (replace(PING, operations=count) for count in (4, 3)), seeds=3)
+    assert (trials.smallest.test.operations, len(trials.checkpoint.tried)) == (3, 5)
+
+
+def test_a_separate_budget_is_available_after_the_main_one_is_spent() -> None:
+    trials = trials_of(PING, lambda test: True)
+    trials.allow(0)
+    with trials.separate_budget(5):
+        assert trials.first([PING])
+    assert not trials.first([replace(PING, seed=1)])
+
+
+def test_rerolls_keep_the_counterexample_and_vary_both_padding_and_seed() -> None:
+    whole = next(chosen(run(stored("stale read"))))
+    clues = clues_of(run(whole))
+    needed = {(each.thread, each.f, each.input) for each in map(whole.requests.__getitem__, next(suspects(clues)))}
+    rerolls = list(rerolled_cores(clues))
+    assert rerolls == list(rerolled_cores(clues))
+    assert len({each.requests for each in rerolls if each.seed == whole.seed}) > 20
+    assert len({each.seed for each in rerolls}) > 20
+    for test in rerolls:
+        assert len(test.requests) < len(whole.requests)
+        assert needed <= {(each.thread, each.f, each.input) for each in test.requests}
+
+
+@pytest.mark.slow
+def test_a_costly_walk_loses_scenes_even_if_that_needs_another_seed() -> None:
+    needed = Scene(writes=1, packets=2)
+    plan = Plan([], Outline("30s"), walk=[*[Scene(writes=3)] * 6, needed])
+    trials = trials_of(Test("raft", plan=plan, seed=100), lambda test: test.seed == 2 and needed in test.plan.walk)
+    reduce_walk, *_ = schedule(seeds=0)
+    reduce_walk(trials)
+    assert trials.smallest.plan.walk == (Scene(writes=1), needed)
