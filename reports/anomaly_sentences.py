@@ -99,7 +99,10 @@ def _read_before_write(case: Case) -> Iterator[str]:
 
 def _overwritten(case: Case) -> Iterator[str]:
     """The value read was replaced, for certain, before the read began, and nothing wrote it again."""
-    candidates = _latest_first(case.operations)
+    # The report's title names the expected value, so cite the write of that value if possible.
+    expected = [each for each in case.scope if (it := left(each)) and show(it.value) in case.answers]
+    earlier = [each for each in expected if case.culprit is not None and each.precedes(case.culprit)]
+    candidates = (*_latest_first(earlier)[:1], *_latest_first(case.operations))
     for reader, value in _observations(case):
         writers = case.may_install(value)
         for newer in candidates:

@@ -1,0 +1,46 @@
+"""The parts of a report describe a violation with the same operations."""
+
+from msgspec.structs import replace
+from samples.handmade import Step, build, record
+
+from splitbrain import check
+from splitbrain.reports.digest import key_change
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.violation import Violation
+
+MISSED_WRITES: list[Step] = [
+    *((0, "write", value, None, "ok", 10 * value, 10 * value + 5) for value in (1, 2, 3, 4)),
+    (1, "read", None, 1, "ok", 100, 110),
+]
+
+
+def violation_in(steps: list[Step]) -> Violation:
+    history = build(steps)
+    violation = JudgedRun(record(grade="invalid"), history, [check(history, "register")]).violation
+    assert violation is not None
+    return violation
+
+
+def test_the_sentence_cites_the_write_of_the_expected_value() -> None:
+    violation = violation_in(MISSED_WRITES)
+    assert violation.allowed == ("4",)
+    assert "write of 4" in violation.sentence
+
+
+def test_an_inverted_read_contradicts_the_read_of_the_new_value() -> None:
+    violation = violation_in(
+        [
+            (4, "write", 2, None, "ok", 206, 657),
+            (3, "read", None, 3, "ok", 210, 638),
+            (1, "read", None, 2, "ok", 220, 225),
+            (1, "write", 3, None, "ok", 240, 796),
+            (4, "read", None, 2, "ok", 658, 661),
+        ]
+    )
+    assert (violation.operation, violation.contradicts) == (4, 1)
+
+
+def test_both_keys_are_named_if_shrinking_changes_the_key() -> None:
+    original = violation_in(MISSED_WRITES)
+    assert key_change(original, original) == ""
+    assert key_change(original, replace(original, key="y")) == " (now on key y, originally x)"
