@@ -75,8 +75,8 @@ truth = workload(checkers=[Saying(True)])
         (numbers, "valid", "linearizable"),
         (words, "invalid", "as it says"),
         (truth, "unknown", "the checker saying returned True, not a splitbrain.Verdict"),
-        (none, "crashed", ":none returned None, not a splitbrain.Request"),
-        (objects, "crashed", ":objects requested write: a value is an object"),
+        (none, "crashed", ":none gave None, not a splitbrain.Request"),
+        (objects, "crashed", ":objects asked for write: a value is an object"),
     ],
 )
 def test_what_is_meant_counts(own: Workload, grade: str, reason: str) -> None:

@@ -57,7 +57,7 @@ def test_stale_after_another_read() -> None:
         (3, "read", None, 4, "ok", 400, 500),
     ]
     assert headline(steps, "stale read") == (
-        "process 3 read x = 4 at 0.500 s, although process 2 read x = 7 at 0.300 s, and nothing wrote 4 after it"
+        "process 3 read x = 4 at 0.500 s after process 2 read x = 7 at 0.300 s, although nothing wrote 4 after it"
     )
 
 
@@ -151,7 +151,7 @@ def test_a_refused_append_that_is_visible() -> None:
     ]
     assert headline(steps, "refused, yet visible") == (
         'process 2 read x = "ab" at 0.200 s, which contains "b", although the only operation that appends "b", '
-        'the append of "b" by process 1, was refused at 0.090 s'
+        'the append of "b" by process 1, failed at 0.090 s'
     )
 
 
@@ -188,7 +188,7 @@ def test_text_that_nothing_spells() -> None:
 def test_models_without_sentences_of_their_own_are_described_in_general() -> None:
     steps: list[Step] = [(0, "enqueue", 1, None, "ok", 0, 50), (1, "dequeue", None, 2, "ok", 60, 90)]
     assert headline(steps, "not linearizable") == (
-        "process 1 was answered 2 to dequeue on x at 0.090 s, which no linearization of these 2 operations allows"
+        "process 1's dequeue on x returned 2 at 0.090 s, which no linearization of these 2 operations allows"
     )
 
 
@@ -200,9 +200,9 @@ def test_rows_are_aligned_and_say_what_was_unknown() -> None:
     ]
     history = build(steps, error="timeout")
     assert explain(judge(history, "stale read", [0, 1, 2]), history, 0)[1:] == (
-        "  process 0   write 4   no answer  0.000–1.000 s  may take effect at any later time, or never; timeout",
-        "  process 11  write 71  done       0.100–0.200 s",
-        "> process 2   read      null       0.300–0.400 s",
+        "  process 0   write 4   no response  0.000–1.000 s  may take effect at any later time, or never; timeout",
+        "  process 11  write 71  ok           0.100–0.200 s",
+        "> process 2   read      null         0.300–0.400 s",
     )
 
 

@@ -25,7 +25,7 @@ def test_what_it_says_and_in_which_order() -> None:
         "invariant one primary broken (s2, 0.035 s): s1 and s2 are primaries",
         "liveness: 3 operations were not answered in time",
         "write       ok",
-        "partition #0  s1, s2  0.020–0.060 s    12 messages dropped",
+        "partition #0  s1, s2   0.020–0.060 s    12 messages dropped",
         "1 node killed (one node, not two)",
         "warning: fault 2 (pause) had no effect",
         "  splitbrain replay runs/7",
