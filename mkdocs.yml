@@ -61,6 +61,9 @@ nav:
       - reference/nodes.md
       - reference/stores.md
       - reference/adapters.md
+      - reference/applications.md
+      - reference/clusters.md
+      - reference/maelstrom.md
   - Background:
       - explanation/concepts.md
       - explanation/coming-from.md

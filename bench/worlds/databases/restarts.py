@@ -67,8 +67,8 @@ class Restarts:
     def warnings(self) -> Iterator[str]:
         """A sentence for each server that was restarted."""
         for name, codes in self._codes.items():
-            often = f" {len(codes):,} times, most recently" if codes[1:] else ""
-            yield f"{name} exited{often} {ending(codes[-1])} and was restarted"
+            often = f" ({len(codes):,} exits in total)" if codes[1:] else ""
+            yield f"{name} exited {ending(codes[-1])} and was restarted{often}"
 
     def _notice_end(self, server: Server, life: _Life, now: int) -> None:
         code = server.exit_code

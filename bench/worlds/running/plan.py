@@ -56,7 +56,7 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
             raise UsageError(f"faults: {family} needs containers: use a compose file or the docker recipe")
         if family in asked and family not in able:
             raise UsageError(
-                f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/how-to/your-cluster.md"
+                f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/reference/clusters.md"
             )
     if "kill" in asked and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
         raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE})")
