@@ -47,12 +47,12 @@ def with_executed_twice(trace: Trace, index: Index, operations: Sequence[Operati
     """Names an operation that was executed twice: the write that the failing operation saw, else the latest."""
     concerned = [each for each in operations if not trace.keys or each.key is None or name(each.key) in trace.keys]
     failure = index.by_id[trace.failure]
-    found = list(executed_twice(index, concerned, failure))
-    if not found:
-        return trace
     outputs = [each.output for each in operations if each.index == failure.operation and each.output is not None]
     observed = {each.index for each in concerned if each.input in outputs}
-    operation, first, second = next((each for each in found if each[0] in observed), found[0])
+    found = next(executed_twice(index, concerned, failure, preferred=observed), None)
+    if found is None:
+        return trace
+    operation, first, second = found
     invocation = index.invocations[operation]
     times = " and ".join(milliseconds(event.time - trace.origin) for event in (first, second))
     trace = with_field(

@@ -4,7 +4,7 @@ An operation counts if its request arrived more than once, and its change was ma
 server made it while it handled that request, or if no other operation can have made it.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from typing import Final
 
 from msgspec import UNSET
@@ -23,10 +23,15 @@ MOST: Final = 200
 """The number of operations before the failure that are examined."""
 
 
-def executed_twice(index: Index, operations: Sequence[Operation], last: Event) -> Iterator[tuple[int, Event, Event]]:
-    """Each such operation up to the event `last`, latest first, with the events of its first and second execution."""
+def executed_twice(
+    index: Index, operations: Sequence[Operation], last: Event, preferred: Container[int] = ()
+) -> Iterator[tuple[int, Event, Event]]:
+    """Each such operation up to the event `last`, with the events of its first and second execution.
+
+    The `preferred` operations come first. Otherwise the latest comes first.
+    """
     writes = [each for each in operations if each.f not in QUERIES and each.invoked <= last.time]
-    for operation in reversed(writes[-MOST:]):
+    for operation in sorted(reversed(writes[-MOST:]), key=lambda each: each.index not in preferred):
         requests = [each for each in index.requests(operation.index) if each.kind == "deliver" and each.id <= last.id]
         contents = {repr((each.message.fields, each.message.data)) for each in requests if each.message}
         if len(contents) == len(requests):

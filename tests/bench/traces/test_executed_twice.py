@@ -1,12 +1,14 @@
 """An operation is said to have taken effect twice only in systems that do not deduplicate requests."""
 
 import pytest
+from msgspec.structs import replace
 from seed_search import seeds
 
 from splitbrain import Test, run
 from splitbrain.bench.driving.preparation import prepare
 from splitbrain.bench.inquiry.rerun import observed
 from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.trace.conclusions import with_executed_twice
 from splitbrain.reports.trace.executed_twice import executed_twice
 from splitbrain.reports.trace.from_steps import trace_of_steps
 from splitbrain.reports.trace.index import Index
@@ -14,11 +16,16 @@ from splitbrain.reports.trace.index import Index
 pytestmark = pytest.mark.slow
 
 
-def repeated(test):
+def traced(test):
     prepared, result = prepare(test, None), run(test)
     world, _ = observed(prepared, None, lambda: None)
     trace = trace_of_steps(world.observed, JudgedRun(result.record, result.history, ()), prepared.deployment.groups)
-    return [operation for operation, *_ in executed_twice(Index(trace), result.history.operations, trace.events[-1])]
+    return trace, result.history.operations
+
+
+def repeated(test):
+    trace, operations = traced(test)
+    return [operation for operation, *_ in executed_twice(Index(trace), operations, trace.events[-1])]
 
 
 @pytest.mark.parametrize(
@@ -37,3 +44,20 @@ def test_only_the_system_without_deduplication_repeats(name, workload, bug):
 @pytest.mark.parametrize(("seed", "operations"), [pytest.param(0, 40, marks=pytest.mark.long), (1, 8)])
 def test_locks_and_the_writes_of_others_are_no_repeats_of_a_swap(seed, operations):
     assert repeated(Test(system="transactions", seed=seed, operations=operations)) == []
+
+
+def test_the_conclusion_names_the_write_that_the_failure_observed_or_else_the_latest():
+    test = next(each for each in seeds("exactly_once", workload="kv", bug="no-table") if len(repeated(each)) > 1)
+    latest, *_, earliest = repeated(test)
+    trace, operations = traced(test)
+    failure = [each for each in trace.events if each.kind == "complete"][-1]
+
+    def named(output, keys=()):
+        failed = replace(trace, failure=failure.id, keys=keys)
+        history = [replace(each, output=output) if each.index == failure.operation else each for each in operations]
+        conclusions = with_executed_twice(failed, Index(failed), history).conclusions
+        return [operation for operation, _ in conclusions.executed_twice]
+
+    assert named(operations[earliest].input) == [earliest]
+    assert named("never written") == [latest]
+    assert named(operations[earliest].input, keys=("another key",)) == []
