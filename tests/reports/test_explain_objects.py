@@ -89,5 +89,5 @@ def test_a_sentence_that_does_not_hold_is_not_said() -> None:
 
 def test_otherwise_it_says_what_the_state_can_have_been() -> None:
     sentence = said("cas-register", ("write", 1, None), ("cas", (1, 2), False), ("read", None, 1))
-    assert "was answered false" in sentence
+    assert "returned false" in sentence
     assert sentence.endswith("expected true")
