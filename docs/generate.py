@@ -28,6 +28,7 @@ from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS
+from splitbrain.reports.names import ANOMALIES, anomaly_name
 from splitbrain.systems.external.declare import MINORITY
 
 DOCS = Path(__file__).resolve().parent
@@ -171,11 +172,18 @@ def levels() -> str:
 
 
 def anomalies() -> str:
-    return _table(("name", "meaning"), list(MEANINGS.items()))
+    return _anomaly_table(MEANINGS)
 
 
 def transaction_anomalies() -> str:
-    return _table(("name", "meaning"), list(OF_TRANSACTIONS.items()))
+    return _anomaly_table(OF_TRANSACTIONS)
+
+
+def _anomaly_table(meanings: Mapping[str, str]) -> str:
+    rows = [
+        (anomaly_name(name), meaning, f"`{name}`" if name in ANOMALIES else "") for name, meaning in meanings.items()
+    ]
+    return _table(("name", "meaning", "name in JSON, if different"), rows)
 
 
 PARTS: dict[str, Callable[[], str]] = {

@@ -31,7 +31,7 @@ def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_check_says_it_of_an_invalid_history_only(capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(["check", "stale.jsonl"]) == 1
-    assert f"  {SENTENCE}\n  session guarantees: all kept\n" in capsys.readouterr().out
+    assert f"  {SENTENCE}\n  session guarantees: all hold\n" in capsys.readouterr().out
     assert main.run(["check", "fresh.jsonl"]) == 0
     assert "sequential" not in capsys.readouterr().out
 

@@ -31,6 +31,14 @@ def test_the_manual_shows_what_is_printed(skew: str, capsys: pytest.CaptureFixtu
     assert f"$ splitbrain check skew.edn\n{printed}```" in manual
 
 
+def test_the_manual_shows_the_output_for_its_sql_log(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    manual = (Path(__file__).parents[2] / "docs/how-to/transactions.md").read_text()
+    log = tmp_path / "statements.csv"
+    log.write_text(next(block for block in manual.split("```\n") if block.startswith("session,")))
+    assert run(["check", str(log)]) == 1
+    assert capsys.readouterr().out.replace(str(log), log.name) in manual
+
+
 def test_a_level_is_asked_for(skew: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", skew, "--level", "snapshot-isolation"]) == 0
     assert run(["check", skew, "--level", "Serializable"]) == 1

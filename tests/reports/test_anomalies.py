@@ -10,6 +10,7 @@ from splitbrain.checkers.transactions import anomalies
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
 from splitbrain.histories.transactions.problems import NAMES
 from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS, about
+from splitbrain.reports.names import anomaly_name
 
 ROOT = Path(__file__).parents[2]
 
@@ -27,7 +28,7 @@ def test_every_name_that_engines_and_models_give_has_a_meaning() -> None:
 @pytest.mark.parametrize("name", MEANINGS)
 def test_the_manual_says_the_same(name: str) -> None:
     meaning = MEANINGS[name]
-    assert f"| {name} | {meaning} |" in (ROOT / "docs/reference/models.md").read_text()
+    assert f"| {anomaly_name(name)} | {meaning} |" in (ROOT / "docs/reference/models.md").read_text()
     assert about(name) == meaning
 
 
@@ -38,7 +39,7 @@ def test_names_of_somebody_elses_model_are_left_alone() -> None:
 def test_the_manual_says_the_same_of_transactions() -> None:
     text = (ROOT / "docs/reference/models.md").read_text()
     for name, meaning in OF_TRANSACTIONS.items():
-        assert f"| {name} | {meaning} |" in text
+        assert f"| {anomaly_name(name)} | {meaning} |" in text
         assert about(name) == meaning
     for level, promise in LEVELS.items():
         assert f"| `{level}` | {promise} |" in text
