@@ -31,7 +31,8 @@ def executed_twice(
     The `preferred` operations come first. Otherwise the latest comes first.
     """
     writes = [each for each in operations if each.f not in QUERIES and each.invoked <= last.time]
-    for operation in sorted(reversed(writes[-MOST:]), key=lambda each: each.index not in preferred):
+    latest_first = reversed(writes[-MOST:])
+    for operation in sorted(latest_first, key=lambda each: each.index not in preferred):
         requests = [each for each in index.requests(operation.index) if each.kind == "deliver" and each.id <= last.id]
         contents = {repr((each.message.fields, each.message.data)) for each in requests if each.message}
         if len(contents) == len(requests):
