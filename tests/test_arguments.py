@@ -132,7 +132,7 @@ def test_a_wrong_argument_is_told_what_to_write(call: str) -> None:
     ("step", "message"),
     [
         (lambda state, operation: (None, state), r"returned \(None, None\) for write\(1\): return a tuple of .* pairs"),
-        (lambda state, operation: None, "gave None for"),
+        (lambda state, operation: None, "returned None for"),
         (lambda state, operation: ((None, [1]),), "states must be hashable"),
         (
             lambda state, given, output: (True, state),

@@ -154,7 +154,7 @@ def test_a_model_may_be_told_what_it_holds_at_first(capsys: pytest.CaptureFixtur
         ("set:1", "the model set takes no argument; these models do: register, cas-register, kv, counter, "),
         ("mutex:mine", "'mutex:mine': this lock accepts: single (one lock for all values), anybody ("),
         ("semaphore:0", "'semaphore:0': a semaphore needs a number of permits, as in semaphore:2"),
-        ("unique-ids:x", "no checker named 'unique-ids:x': there is unique-ids alone"),
+        ("unique-ids:x", "no checker named 'unique-ids:x': use unique-ids alone"),
         ("register:{}", "'register:{}': the initial value of a model must be JSON, as in register:0"),
         ("register:", "'register:': the initial value of a model must be JSON, as in register:0"),
         ("counter:1.5", "'counter:1.5': the initial value of a counter or an account must be an integer"),

@@ -96,7 +96,7 @@ def test_every_bundled_checker_declares_its_operations():
 def test_the_line_of_an_unknown_operation_is_named(file, line, capsys):
     save(in_turn(SYNCED), file)
     assert check(file, "--model", "set-full") == 254
-    assert f"{file}:{line}: operation 1 is a sync: the checker set-full has add, read." in capsys.readouterr().err
+    assert f"{file}:{line}: operation 1 is a sync: the checker set-full supports add, read." in capsys.readouterr().err
 
 
 def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(capsys):
@@ -110,7 +110,9 @@ def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(capsys):
 def test_the_first_misfit_is_named_at_the_line_of_its_answer(capsys):
     save(in_turn([("add", 1, None), ("read", None, 7), ("sync", None, None)]), "h.jsonl")
     assert check("h.jsonl", "--model", "set-full") == 254
-    assert "h.jsonl:5: operation 1: for the checker set-full, the output of read is a list" in capsys.readouterr().err
+    assert (
+        "h.jsonl:5: operation 1: for the checker set-full, the output of read must be a list" in capsys.readouterr().err
+    )
 
 
 def test_an_error_of_a_model_has_its_line_too():

@@ -127,7 +127,7 @@ def test_collections_by_name(capsys: pytest.CaptureFixture[str]) -> None:
     assert check(path) == 1
     assert "given out twice: 7" in capsys.readouterr().out
     assert check(path, "--model", "total-queue") == 254
-    assert "is a generate: the checker total-queue has dequeue, drain, enqueue" in capsys.readouterr().err
+    assert "is a generate: the checker total-queue supports dequeue, drain, enqueue" in capsys.readouterr().err
     path = paired((0, "acquire", None, 2), (1, "acquire", None, 3))
     assert check(path, "--model", "lock") == 1
     assert check(path, "--model", "lock:leases") == 0

@@ -55,7 +55,7 @@ def test_a_first_value_that_the_model_cannot_hold(tmp_path: Path) -> None:
     file = tmp_path / "history"
     file.write_text('{"initial": 7}\n' + WRITE.replace("write", "enqueue") + "\n" + READ.replace("read", "dequeue"))
     assert splitbrain.check(file).validity == "unknown"
-    assert "a queue cannot" in splitbrain.check(file).reason
+    assert "not valid for a queue" in splitbrain.check(file).reason
 
 
 @pytest.mark.parametrize(("first", "validity"), [('{"x": 5}', "invalid"), ('{"value": 5}', "valid"), ("5", "valid")])

@@ -111,9 +111,9 @@ def test_transactions_without_times_get_none(said):
 @pytest.mark.parametrize(
     ("steps", "words"),
     [
-        ([(0, "write", 6), (0, "read", None), (1, "write", 6)], "read-your-writes broken"),
-        ([(1, "write", 5), (2, "write", 5), (0, "write", 6), (0, "read", 5)], "read-your-writes broken if"),
-        ([(0, "write", 5), (0, "write", 6), (0, "read", 5), (1, "write", 5)], "read-your-writes broken if"),
+        ([(0, "write", 6), (0, "read", None), (1, "write", 6)], "read-your-writes violated"),
+        ([(1, "write", 5), (2, "write", 5), (0, "write", 6), (0, "read", 5)], "read-your-writes violated if"),
+        ([(0, "write", 5), (0, "write", 6), (0, "read", 5), (1, "write", 5)], "read-your-writes violated if"),
         ([(0, "write", 5), (1, "read", 5), (0, "write", 6), (0, "read", 7)], "no violation found, but only 1 of 2"),
     ],
 )

@@ -37,7 +37,7 @@ def test_a_stale_read_that_is_sequentially_consistent() -> None:
     graded = grade(history, register(), Budget())
     assert lines(graded) == (
         'not linearizable, but sequentially consistent; the stalest reads were 2 writes old, on key "x"',
-        "session guarantees: all kept",
+        "session guarantees: all hold",
     )
 
 
@@ -47,8 +47,8 @@ def test_a_broken_guarantee_is_named_and_shown() -> None:
         'neither linearizable nor sequentially consistent; the stalest reads were 1 write old, on key "x"',
         'no sequential order: read-your-writes does not hold on key "x": the initial value is older than that of '
         "write(1) by process 0; write(1) by process 0 came before read() → nil by process 0 (read-your-writes)",
-        "session guarantees: read-your-writes broken, monotonic-reads kept, monotonic-writes kept, "
-        "writes-follow-reads kept",
+        "session guarantees: read-your-writes violated, monotonic-reads holds, monotonic-writes holds, "
+        "writes-follow-reads holds",
     )
 
 

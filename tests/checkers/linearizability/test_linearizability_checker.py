@@ -231,7 +231,7 @@ def test_an_engine_that_gives_a_wrong_order_is_not_believed(monkeypatch: pytest.
 
 
 def test_operations_that_the_model_does_not_know_are_an_error() -> None:
-    with pytest.raises(HistoryError, match="operation 0 is a append: the model register has read, write"):
+    with pytest.raises(HistoryError, match="operation 0 is a append: the model register supports read, write"):
         check("register", history(("append", "a", None, 0, 1)))
 
 

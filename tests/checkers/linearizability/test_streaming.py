@@ -176,7 +176,7 @@ def test_what_is_reported_is_said_once_and_by_key() -> None:
 
 
 def test_an_operation_that_the_model_does_not_know_is_an_error() -> None:
-    with pytest.raises(HistoryError, match="operation 0 is a pop: the model register has read, write"):
+    with pytest.raises(HistoryError, match="operation 0 is a pop: the model register supports read, write"):
         Streaming(by_name("register")).feed(Invocation(operation=0, process=0, f="pop", time=0))
 
 

@@ -75,11 +75,11 @@ def test_the_whole_history_is_searched_once(native: bool, monkeypatch: pytest.Mo
     ("model", "f", "values", "advised"),
     [
         ("stack", "push", (1, 2), []),
-        ("stack", "push", (1, 1), ["written once"]),
+        ("stack", "push", (1, 1), ["unique values"]),
         ("counter", "add", (1, 1), ["counter-bounds"]),
     ],
 )
 def test_advice_fits_the_history(model: str, f: str, values: tuple[int, ...], advised: list[str]) -> None:
     operations = [Operation(process=0, f=f, input=value, outcome="ok", call=0, return_=1) for value in values]
     advice = advice_for(by_name(model), operations, "time")
-    assert [each for each in ("written once", "counter-bounds", "timeouts", "clients") if each in advice] == advised
+    assert [each for each in ("unique values", "counter-bounds", "timeouts", "clients") if each in advice] == advised

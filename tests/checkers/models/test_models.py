@@ -182,7 +182,7 @@ def test_steps_of_collections_counters_and_locks(
         ("counter", operation("inc", True), "operation 0: the input of inc must be an integer, not True"),
         ("cas-register", operation("cas", 3, True), "operation 0: the input of a cas must be a pair"),
         ("cas-register", operation("cas", (1, 2), 1), "operation 0: the output of a cas must be true or false, not 1"),
-        ("kv", operation("append", 3), "operation 0: the input of append is a string, not 3"),
+        ("kv", operation("append", 3), "operation 0: the input of append must be a string, not 3"),
     ],
 )
 def test_malformed_operations_are_named(name: str, malformed: Operation, message: str) -> None:

@@ -143,7 +143,7 @@ def test_an_aborted_delete_that_is_seen_is_allowed_only_at_read_uncommitted() ->
     ("where", "value", "reason"),
     [
         ("value like 'a%'", "a", "the predicate \"value like 'a%'\" of operation 1 is not checked"),
-        ("value > 1 or value < 0", 5, "is not judged"),
+        ("value > 1 or value < 0", 5, "is not checked"),
         ("value > 'a'", "b", 'a predicate is not checked on the value "b"'),
         ("value = 5", "5", 'a predicate is not checked on the value "5"'),
     ],
