@@ -63,6 +63,23 @@ def test_the_transcripts_of_the_tutorial_show_what_its_text_tells() -> None:
     assert re.search("".join(rf"^{step}(?s:.*)" for step in steps), shown, re.MULTILINE)
 
 
+@pytest.mark.parametrize(
+    ("page", "lines"),
+    [
+        ("../README.md", ("30 passed", "Stale read", ".* s1 → s2 +dropped Forward", "INVALID")),
+        ("tutorial/nodes.md", ("VALID", "Stale read", r"  > c\d +read", "20 passed", ".*monotonic-versions")),
+        ("how-to/bundled.md", ("VALID", ".* pause", "INVALID +invariant", "INVALID +not linearizable")),
+        ("how-to/campaigns.md", (".*paxos: stale read", "3 new", "sharded +lost write")),
+        ("how-to/failures.md", (".*partition {s1} / {s2, vs}", ".*dropped Forward", ".*AnswersFirst.replicate")),
+        ("how-to/own-store.md", ("VALID", "INVALID")),
+    ],
+)
+def test_transcripts_support_the_text_around_them(page: str, lines: tuple[str, ...]) -> None:
+    """After the output changes, a filter may select nothing, or the example may no longer be the one described."""
+    shown = "".join(re.findall(r"```console\n(.*?)```", (DOCS / page).read_text(), re.DOTALL))
+    assert re.search("(?s:.*)".join(f"^{line}" for line in lines), shown, re.MULTILINE)
+
+
 @pytest.mark.slow
 def test_the_bug_of_the_service_is_the_one_that_its_page_names(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
