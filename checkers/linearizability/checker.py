@@ -353,7 +353,7 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
         got = f"; it reached the end of operation {reached.index}{at}, {returned} of {len(operations)} operations"
     from .undecided import advice_for
 
-    more = next((each for each in ("configurations", "memory") if each in result.reason), "time")
+    more = next((each for each in ("states", "memory") if each in result.reason), "time")
     return f"{result.reason}{got}; {advice_for(model, operations, more)}"
 
 

@@ -15,7 +15,8 @@ _FAST_IF_UNIQUE = ("string", "set", "queue", "bag", "stack", "priority-queue")
 
 def advice_for(model: Model, operations: Sequence[Operation], resource: str) -> str:
     """The remedies that apply, after the check has run out of this resource."""
-    return ", or ".join((f"give the check more {resource}", *_remedies(model, relevant(model, operations))))
+    raise_limit = "increase --max-states" if resource == "states" else f"give the check more {resource}"
+    return ", or ".join((raise_limit, *_remedies(model, relevant(model, operations))))
 
 
 def _remedies(model: Model, operations: Sequence[Operation]) -> Iterator[str]:
