@@ -136,7 +136,7 @@ class AcceptedFirst:
             accepted = max(accepted, event.sequence)
         if len(node.held) != node.sequence - accepted:
             early = len(node.held) < node.sequence - accepted
-            did = "answered before" if early else "still holds a reply after"
+            did = "responded before" if early else "still holds a reply after"
             return Broken(f"the primary {node_id} {did} its backup had accepted the request")
         newer = (view.number, accepted)
         return state if newer == state else newer

@@ -174,7 +174,7 @@ def test_patient_clients_of_a_system_that_retries_get_every_answer():
 def test_a_request_that_is_never_repeated_breaks_the_promise_of_retries():
     result = run(claims_retries, schedule=PATIENT, operations=40)
     assert result.found_by == ("liveness",)
-    assert "from before the heal got no answer within 1 s" in result.record.liveness.sentence
+    assert result.record.liveness.reason == "pending write"
     assert repeats(result)
 
 

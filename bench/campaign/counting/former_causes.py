@@ -40,6 +40,7 @@ VERDICTS_IN_0_7: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
 """For liveness failures and inconclusive runs, patterns of today's causes, each with its text in version 0.7."""
 
 SINCE_0_7: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
+    "accepted-first": [("responded before", "answered before")],
     "ballots-unique": [("after stepping down", "after it had given up")],
     "crash": [
         ("allowed types:", "allowed are"),

@@ -27,7 +27,7 @@ def test_what_clients_saw_is_named_with_the_operation_that_shows_it() -> None:
 def test_an_invariant_comes_before_what_it_led_to() -> None:
     result = run(stored("sequential"))
     assert "linearizable" in result.found_by
-    assert cause(result).startswith("accepted-first: the primary … answered before")
+    assert cause(result).startswith("accepted-first: the primary … responded before")
 
 
 def test_it_stays_the_same_with_another_seed_and_when_the_test_gets_smaller() -> None:
