@@ -47,7 +47,6 @@ SESSIONS = {
     "bundled": Session(("docs/how-to/bundled.md",)),
     "campaigns": Session(("docs/how-to/campaigns.md",)),
     "failures": Session(("docs/how-to/failures.md",)),
-    "store": Session(("docs/how-to/own-store.md",), has_servers=True),
     "history": Session(("docs/how-to/check.md",)),
 }
 

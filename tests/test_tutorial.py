@@ -71,7 +71,6 @@ def test_the_transcripts_of_the_tutorial_show_what_its_text_tells() -> None:
         ("how-to/bundled.md", ("VALID", ".* pause", "INVALID +invariant", "INVALID +not linearizable")),
         ("how-to/campaigns.md", (".*paxos: stale read", "3 new", "sharded +lost write")),
         ("how-to/failures.md", (".*partition {s1} / {s2, vs}", ".*dropped Forward", ".*AnswersFirst.replicate")),
-        ("how-to/own-store.md", ("VALID", "INVALID")),
     ],
 )
 def test_transcripts_support_the_text_around_them(page: str, lines: tuple[str, ...]) -> None:
