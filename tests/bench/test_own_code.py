@@ -112,4 +112,4 @@ def test_lost_elements_are_counted_and_their_first_failover_is_told() -> None:
     assert selected(trace_of_history(JudgedRun(record, history, [verdict], servers)), node="n2", role="leader")
     violation = JudgedRun(record, history, [verdict]).violation
     assert violation is not None
-    assert violation.sentence.endswith("a list of 20 elements to “read” (lost: the value 20 and 29 other values)")
+    assert violation.sentence.endswith("a list of 20 elements (lost: the value 20 and 29 other values)")

@@ -94,7 +94,7 @@ def test_passwords_of_the_environment_and_of_files(monkeypatch: pytest.MonkeyPat
         (f'{NODES}password = "xyzzy"', "move it above"),
         (f'{NODES}c = "127.0.0.1:1"', "another node has the address"),
         (f'password = "${{NOT_SET}}"\n{NODES}', "set the environment variable NOT_SET"),
-        (f'{NODES}[options]\nreads = "fast"', "reads is linearizable or serializable"),
+        (f'{NODES}[options]\nreads = "fast"', "reads must be linearizable or serializable"),
     ],
 )
 def test_mistakes_in_a_cluster_file(text: str, message: str) -> None:
