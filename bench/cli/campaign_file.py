@@ -105,6 +105,8 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
         raise UsageError(f'missing key {SYSTEM}: add {SYSTEM} = "raft", or a list of systems')
     for name in table:
         if name not in OWN and name not in _OPTIONS:
+            if _is_command_line_option(name):
+                raise UsageError(f"{name} cannot be set in a campaign file: pass --{name} on the command line")
             close = get_close_matches(name, (*OWN, *_OPTIONS), 1)
             hint = f": did you mean {close[0]}?" if close else ": the keys are the options of `splitbrain run`"
             raise UsageError(f"unknown key {name!r}{hint}")
@@ -125,6 +127,11 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
                 if str(system) in str(error):
                     raise
                 raise UsageError(f"in a configuration of {system}: {error}") from None
+
+
+def _is_command_line_option(name: str) -> bool:
+    context = click.get_current_context(silent=True)
+    return context is not None and any(f"--{name}" in option.opts for option in context.command.params)
 
 
 def _requested(words: list[str], overrides: Mapping[str, Any]) -> Requested:

@@ -92,6 +92,11 @@ def test_run_points_a_campaign_file_to_campaign(cli):
     assert "campaign" not in cli("run cluster.toml", 254)
 
 
+def test_a_campaign_file_points_other_options_to_the_command_line(cli):
+    Path("stores.toml").write_text('system = "raft"\nkeep = 1')
+    assert "pass --keep " in cli("campaign stores.toml", 254)
+
+
 def test_list_without_arguments_gives_an_overview(cli):
     assert {"paxos", "etcd", "partition", *KINDS} <= {*cli("list").replace(",", " ").split()}
     assert tuple(item["name"] for item in json.loads(cli("list --json"))["items"]) == KINDS
