@@ -20,6 +20,8 @@ from .selection import SWARM, demanded, parse
 
 SHARE: Final = 1 / 8
 """The share of short runs with default faults that get this schedule."""
+SHARE_WITH_ADMIN: Final = 1 / 4
+"""The same for systems with administrative operations. Their schedule has two variants, with and without a crash."""
 SHAPES: Final = ("with-one", "with-one", "isolate", "sides")
 """A run uses one of these. A deposed leader can do the most harm if it keeps a follower."""
 LASTS, GAP = (0.4, 1.0), (0.1, 0.3)
@@ -39,7 +41,8 @@ def leader_partitions(test: Parameters, outline: Outline) -> tuple[Fault, ...]:
     model = test.model.among(test.groups)
     names = {*parse(SWARM, model), *demanded(SWARM, model)}
     random = stream(test.seed, "nemesis", "leader partitions")
-    if not {"partition", "old-messages"} <= names or random.random() >= SHARE:
+    share = SHARE_WITH_ADMIN if "admin" in names else SHARE
+    if not {"partition", "old-messages"} <= names or random.random() >= share:
         return ()
     faults = _partitions(test, names, random)
     return (*faults, *redelivery(test, len(faults)))
