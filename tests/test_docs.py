@@ -122,7 +122,8 @@ def test_the_examples_of_checks_in_python_run(
 
 def test_the_index_names_every_page_of_the_manual() -> None:
     index = ROOT / "docs/index.md"
-    assert {index, *(index.parent / page for page in re.findall(r"\]\(([^)#:]+)\)", index.read_text()))} == {*PAGES}
+    linked = re.findall(r"\]\(([^)#:]+\.md)\)", index.read_text())
+    assert {index, *(index.parent / page for page in linked)} == {*PAGES}
 
 
 def test_the_table_of_findings_names_each_folder_with_a_report_and_a_script() -> None:

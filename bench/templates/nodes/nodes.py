@@ -100,7 +100,7 @@ class MonotonicVersions:
     """A running replica never replaces an entry with an older one."""
 
     name = "monotonic-versions"
-    events = frozenset({Put, str})  # str selects starts and timers
+    events: frozenset[type] = frozenset({Put, str})  # str selects starts and timers
     initial: Any = {}  # each replica's data after its previous event
 
     def observe(self, state: Any, event: Any, node: Replica, node_id: str) -> Any:
