@@ -41,7 +41,7 @@ def vacuous(history: History) -> str | None:
 
 
 def commonest_errors(operations: Sequence[Operation]) -> str:
-    """The end of a verdict's sentence, such as `; errors: 31 × "database is locked", 4 × "no answer within 1 s"`.
+    """The end of a verdict's sentence, such as `; errors: 31 × "database is locked", 4 × "no response within 1 s"`.
 
     It has the three commonest errors. It is "" if fewer than a tenth of the operations did not succeed.
     """
@@ -56,14 +56,20 @@ def commonest_errors(operations: Sequence[Operation]) -> str:
     return named and ERRORS + named
 
 
-def rounded_wait(error: str) -> str:
-    """The error, with the time for which the client has waited in three digits: `no answer within 0.255 s`."""
+def displayed_error(error: str) -> str:
+    """An operation's error for display. Histories keep the released text of a timeout, so that old runs replay.
+
+    >>> displayed_error("no answer within 0.25473 s")
+    'no response within 0.255 s'
+    """
     found = re.fullmatch(r"no answer within (\d{1,3}\.\d+) s", error)
-    return f"no answer within {float(found[1]):.3g} s" if found else error
+    if found:
+        return f"no response within {float(found[1]):.3g} s"
+    return re.sub(r"^no answer within", "no response within", error)
 
 
 def _short(error: str) -> str:
-    words = " ".join(rounded_wait(error).split())
+    words = " ".join(displayed_error(error).split())
     return words if len(words) <= LONGEST else f"{words[: LONGEST - 1]}…"
 
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from splitbrain.checkers.stats import rounded_wait
+from splitbrain.checkers.stats import displayed_error
 from splitbrain.histories.operation import Operation, Value
 
 from .implied_values import READS, WRITERS
@@ -193,7 +193,7 @@ def is_timed_out(operation: Operation) -> bool:
 
 def error_of(operation: Operation, limit: int = 200) -> str:
     """The error of an operation, safe to print; "" if it has none. The time for which a client waited is rounded."""
-    return plain(rounded_wait(operation.error or ""), limit)
+    return plain(displayed_error(operation.error or ""), limit)
 
 
 def variant(bug: str | None, options: Iterable[tuple[str, str]]) -> str:

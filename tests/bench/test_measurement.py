@@ -147,7 +147,7 @@ def test_a_store_in_which_no_write_succeeds_is_vacuous() -> None:
     record = run(Test(system=f"{__name__}:read_only", seed=1, faults="none", operations=10)).record
     assert record.grade == "vacuous"
     assert record.sentence.startswith("no write was acknowledged: ")
-    assert record.sentence.endswith(' × "no answer within 1 s"')
+    assert record.sentence.endswith(' × "no response within 1 s"')
 
 
 def test_a_run_that_is_too_short_for_a_write_is_vacuous() -> None:

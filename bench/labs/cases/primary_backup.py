@@ -45,7 +45,7 @@ class Pingers:
         """Demand a view with the present incarnations of these servers."""
         view: Any = self.run.ask("view", None, client=3)
         wanted = tuple(None if each is None else (f"c{each}", self.epochs[each]) for each in (primary, backup))
-        self.run.require(isinstance(view, tuple) and len(view) == 3, f"GetView was answered with {view!r:.80}")
+        self.run.require(isinstance(view, tuple) and len(view) == 3, f"GetView returned {view!r:.80}")
         got = f"view {view[0]} has the primary {view[1]} and the backup {view[2]}"
         self.run.require(view[1:] == wanted, f"{after}, {got}, but they must be {wanted[0]} and {wanted[1]}")
         self.run.require(

@@ -129,7 +129,7 @@ class TracedLine:
 
     def recv(self) -> Any:
         if not (self._messages or self._has_ended) and not self.poll(PATIENCE):
-            raise TimeoutError(f"the adapter has not answered within {PATIENCE:g} s")
+            raise TimeoutError(f"the adapter did not respond within {PATIENCE:g} s")
         if not self._messages:
             raise EOFError
         return pickle.loads(self._messages.popleft())

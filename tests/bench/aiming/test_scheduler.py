@@ -205,7 +205,7 @@ def test_a_pass_says_what_was_tried(tmp_path):
 @pytest.mark.parametrize("text", ["{", json.dumps({"format": 2})])
 def test_a_table_that_cannot_be_read_says_what_to_do(tmp_path, text):
     (tmp_path / "sites.json").write_text(text)
-    with pytest.raises(RunDirectoryError, match=r"sites\.json.*remove it"):
+    with pytest.raises(RunDirectoryError, match=r"sites\.json.*delete the file"):
         SearchJobs([JOB], tmp_path)
 
 

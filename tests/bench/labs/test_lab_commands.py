@@ -447,7 +447,7 @@ def test_the_handouts_state_the_limits_of_the_sandbox() -> None:
     for words in (
         modules,
         f"{confinement.MEMORY >> 20} MB of",
-        f"{confinement.SECONDS} s in all",
+        f"{confinement.SECONDS} s in total",
         f"{proxies.STORM:,}",
     ):
         assert words in text

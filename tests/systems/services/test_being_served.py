@@ -48,7 +48,7 @@ def test_a_service_that_stops_answering_does_not_pass_without_faults(name: str, 
     record = run(f"echo_services:{name}", seed=2, faults="none", operations=100, time="60s").record
     assert record.grade == "vacuous"
     assert record.sentence.startswith(reason)
-    assert record.sentence.endswith(' × "no answer within 1 s"')
+    assert record.sentence.endswith(' × "no response within 1 s"')
 
 
 @pytest.mark.parametrize("service", false_alarms.SERVICES)
