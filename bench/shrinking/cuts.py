@@ -4,8 +4,9 @@ They propose tests as the steps of `steps.py` do, but they are given the clues o
 """
 
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace as changed
-from itertools import accumulate, chain, cycle, islice
+from itertools import accumulate, chain, cycle, islice, pairwise
 from operator import or_
 from typing import Final
 
@@ -23,7 +24,7 @@ from ..worlds.choice import kind_of_test
 from .clues import Clues, is_named_at_once, operations_of_requests, suspects
 from .excerpts import LEAD, early_excerpt, late_excerpt, requests_before_fault, with_plain_faults
 from .steps import Proposals, T, earlier_end, fewer_by_chance, simpler_values, whole
-from .stretches import scenes_of, with_short_waits, without
+from .stretches import scenes_of, with_pause, with_short_waits, without
 
 GUESSES: Final = 3
 """So many groups of suspect requests are tried before it is known whether all requests repeat the failure."""
@@ -39,6 +40,10 @@ REROLLS: Final = 40
 """The number of rounds in which the most suspect requests get different timing."""
 PADDING: Final = 4
 """The most requests in a small padding."""
+SLACK: Final = 4
+"""The pause after an operation of the counterexample, in multiples of its duration."""
+PATIENCE: Final = 8
+"""After so many consecutive proposals have lost the failure, it probably depends on timing."""
 
 
 def guesses(clues: Clues) -> Iterator[Test]:
@@ -148,13 +153,21 @@ def requests_near_evidence(clues: Clues) -> Proposals:
             return
 
 
-def without_rejected_requests(clues: Clues) -> Proposals:
-    """Remove rejected requests. Most cause no traffic between servers, so the timing is preserved."""
-    test, operations = _on_time(clues), operations_of_requests(clues.run, clues.run.test)
-    rejected = {place for place, each in operations.items() if each.outcome == "fail" and each.error}
-    kept = (set(range(len(test.requests))) - rejected) | next(suspects(clues))
-    if 0 < len(kept) <= MOST * len(test.requests):
-        yield _with_only(clues, test, kept)
+def with_slack(clues: Clues) -> Proposals:
+    """Separate operations of the counterexample that follow each other closely.
+
+    A read that starts just as a write completes is stale only until the write gets slightly slower. Then they overlap.
+    """
+    test = original = _on_time(clues)
+    latest_first = sorted(clues.evidence, key=lambda each: each.invoked, reverse=True)
+    for later, earlier in pairwise(latest_first):
+        requested = clues.run.timing.requested.get(later.index, later.invoked) - clues.run.record.started_at
+        if earlier.completed is not None and requested < original.time:
+            slack = min(LEAD, SLACK * (earlier.completed - earlier.invoked))
+            if 0 <= later.invoked - earlier.completed < slack // 2:
+                test = with_pause(test, requested, slack)
+    if test != original:
+        yield test
 
 
 def rerolled_cores(clues: Clues) -> Iterator[Test]:
@@ -172,6 +185,8 @@ def rerolled_cores(clues: Clues) -> Iterator[Test]:
         for size in (random.randint(1, PADDING), len(others) // 4):
             padding = random.sample(others, min(size, most - len(core)))
             yield _with_only(clues, test, core.union(padding))
+        half = random.sample(sorted(core), len(core) // 2)
+        yield _with_only(clues, test, cores[0].union(half))
         yield replace(_with_only(clues, test, core), seed=seed)
 
 
@@ -188,6 +203,17 @@ def fewer_requests(clues: Clues) -> Proposals:
     chances = _chances({place: 2 ** sum(place in group for group in groups) for place in others})
     chances |= dict.fromkeys(sorted(evidence), LIKELY)
     yield from fewer_by_chance(chances, lambda left: _with_only(clues, test, left) if left else None)
+
+
+def fewer_requests_until_stuck(clues: Clues) -> Proposals:
+    """Like `fewer_requests`, but gives up on a large test instead of trying its requests one by one."""
+    proposals, misses = fewer_requests(clues), 0
+    with suppress(StopIteration):
+        proposal = next(proposals)
+        while misses < PATIENCE or len(proposal.requests) <= LITTLE:
+            fails = yield proposal
+            misses = 0 if fails else misses + 1
+            proposal = proposals.send(fails)
 
 
 def fewer_faults(clues: Clues) -> Proposals:

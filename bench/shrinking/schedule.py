@@ -28,7 +28,7 @@ FEW_SEEDS, MANY_SEEDS = 4, 24
 POLISH: Final = 15
 """The steps that only make a test easier to read may cost as much as so many repeats of the failed run."""
 WALK, REROLL, RESTART = 30, 15, 15
-"""The separate budgets of three passes, in reruns of the failed run."""
+"""The budgets of three passes, in reruns of the failed run."""
 FEW_SCENES, FEW_REQUESTS = 2, 8
 """A walk or a test of this size is not worth further passes."""
 
@@ -40,11 +40,9 @@ def schedule(seeds: int) -> list[Pass]:
         _first_cut,
         _cuts(cuts.without_long_waits, cuts.last_fault_by_site, cuts.faults_near_failure, cuts.searched_end),
         _repeated(_cuts(cuts.shorter_run, cuts.without_long_waits, cuts.requests_near_evidence)),
-        _cuts(cuts.without_rejected_requests, cuts.fewer_requests_of_check, cuts.fewer_scenes),
+        _cuts(cuts.fewer_requests_of_check, cuts.fewer_scenes),
         _cuts(cuts.plain_faults, cuts.fewer_faults),
-        _cuts(cuts.shorter_run),
-        *([_reroll] if seeds else []),
-        _cuts(cuts.fewer_requests),
+        _cuts(cuts.shorter_run, cuts.fewer_requests_until_stuck),
         _restart_while_large,
     ]
     if not seeds:
@@ -92,6 +90,7 @@ def _smaller_walk(trials: Trials, seeds: int) -> None:
 def _reroll(trials: Trials) -> None:
     """Look for a timing with which the most suspect requests fail almost alone."""
     with trials.separate_budget(REROLL):
+        _cuts(cuts.with_slack)(trials)
         while _is_large(trials):
             if not trials.first(cuts.rerolled_cores(clues_of(trials.smallest))):
                 return
@@ -102,8 +101,8 @@ def _restart_while_large(trials: Trials) -> None:
     while _is_large(trials):
         before = len(trials.smallest.test.requests)
         _reroll(trials)
-        with trials.separate_budget(RESTART):
-            _cuts(cuts.shorter_run, cuts.fewer_faults, cuts.fewer_requests)(trials)
+        trials.allow_at_least(RESTART)
+        _cuts(cuts.shorter_run, cuts.fewer_faults, cuts.fewer_requests)(trials)
         if len(trials.smallest.test.requests) > cuts.MOST * before:
             return
 

@@ -94,6 +94,21 @@ def without(clues: Clues, test: Test, stretches: Collection[Stretch]) -> Test | 
     return replace(test, time=sooner(test.time), requests=requests, schedule=whole(faults))
 
 
+def with_pause(test: Test, start: int, length: int) -> Test:
+    """The test with everything from `start` on delayed by `length`. Faults that are active then last longer."""
+
+    def later(time: int) -> int:
+        return time + length if time >= start else time
+
+    def moved(fault: Fault) -> Fault:
+        if isinstance(fault.at, Trigger):
+            return replace(fault, at=replace(fault.at, after=later(fault.at.after)))
+        return replace(fault, at=later(fault.at), lasts=later(fault.at + fault.lasts) - later(fault.at))
+
+    requests = tuple(each if each.at is None else changed(each, at=later(each.at)) for each in test.requests)
+    return replace(test, time=test.time + length, requests=requests, schedule=tuple(map(moved, test.schedule)))
+
+
 def _joined(stretches: Collection[Stretch]) -> Sequence[Stretch]:
     joined: list[Stretch] = []
     for begin, end in sorted(stretches):

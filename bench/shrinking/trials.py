@@ -54,6 +54,9 @@ class Trials:
         """Further trials may have as many events as so many repeats of the failed run."""
         self.events_left = runs * (self.failed.events + TRY)
 
+    def allow_at_least(self, runs: int) -> None:
+        self.events_left = max(self.events_left, runs * (self.failed.events + TRY))
+
     @contextmanager
     def separate_budget(self, runs: int) -> Iterator[None]:
         """A block with its own limit, so that it neither starves later passes nor is starved by earlier ones."""

@@ -1,20 +1,26 @@
 """Shrinking failures that depend on timing, and are therefore lost by most changes to a test."""
 
+import shutil
 from collections.abc import Callable
+from itertools import islice
+from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 from stored_plans import stored
 
-from splitbrain import Outline, Plan, RunResult, Scene, Test, run
+from splitbrain import Fault, Outline, Plan, Request, RunResult, Scene, Test, run
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.checkpoint import Checkpoint
 from splitbrain.bench.shrinking.clues import clues_of, suspects
-from splitbrain.bench.shrinking.cuts import rerolled_cores
+from splitbrain.bench.shrinking.cuts import PATIENCE, fewer_requests, fewer_requests_until_stuck, rerolled_cores
 from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.bench.shrinking.schedule import schedule
+from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.shrinking.stretches import with_pause
 from splitbrain.bench.shrinking.trials import Trials
 from splitbrain.bench.shrinking.workers import Workers
+from splitbrain.support.units import SECOND
 
 PING = Test("ping_pong", seed=100, operations=5, faults="none")
 
@@ -73,3 +79,30 @@ def test_a_costly_walk_loses_scenes_even_if_that_needs_another_seed() -> None:
     reduce_walk, *_ = schedule(seeds=0)
     reduce_walk(trials)
     assert trials.smallest.plan.walk == (Scene(writes=1), needed)
+
+
+def test_removing_requests_gives_up_when_every_proposal_loses_the_failure() -> None:
+    clues = clues_of(run(next(chosen(run(stored("stale read"))))))
+    assert list(fewer_requests_until_stuck(clues)) == list(islice(fewer_requests(clues), PATIENCE))
+
+
+def test_a_pause_delays_later_events_and_extends_active_faults() -> None:
+    def timeline(read_at: str, lasts: str, kill_at: str, time: str) -> Test:
+        requests = [Request("write", "x", 1, at="1s"), Request("read", "x", at=read_at), Request("read", "x")]
+        faults = [Fault(family="pause", at="1s", lasts=lasts), Fault(family="kill", at=kill_at, lasts="1s")]
+        return Test("raft", requests=requests, schedule=faults, time=time)
+
+    assert with_pause(timeline("2s", "2s", "4s", "6s"), 2 * SECOND, SECOND) == timeline("3s", "3s", "5s", "7s")
+
+
+@pytest.mark.slow
+def test_a_quorum_read_without_write_back_shrinks_to_a_few_operations(
+    real_data: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The failure needs two lost messages and two particular read quorums. Delta debugging stops at 54 operations."""
+    source = real_data.parent / "trials/first-hour/quorum.py"
+    if not source.exists():
+        pytest.skip(f"{source} does not exist")
+    shutil.copy(source, tmp_path)
+    monkeypatch.chdir(tmp_path)
+    assert len(shrink(run("quorum.py", seed=44, planner=5)).result.history) <= 8
