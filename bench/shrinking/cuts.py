@@ -8,11 +8,14 @@ from contextlib import suppress
 from dataclasses import replace as changed
 from itertools import accumulate, chain, cycle, islice, pairwise
 from operator import or_
+from random import Random
+from statistics import median_low
 from typing import Final
 
 from msgspec.structs import replace
 
 from splitbrain.checkers.checker import StreamedChecker
+from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.reports.failure import failure_of
@@ -40,6 +43,10 @@ REROLLS: Final = 40
 """The number of rounds in which the most suspect requests get different timing."""
 PADDING: Final = 4
 """The most requests in a small padding."""
+NEARBY: Final = 2
+"""One of so many requests before a fault is moved close to it."""
+IN_FLIGHT: Final = 2
+"""That request precedes the fault by at most so many typical durations of an operation."""
 SLACK: Final = 4
 """The pause after an operation of the counterexample, in multiples of its duration."""
 PATIENCE: Final = 8
@@ -153,6 +160,19 @@ def requests_near_evidence(clues: Clues) -> Proposals:
             return
 
 
+def with_time_to_settle(clues: Clues) -> Proposals:
+    """Wait one timeout between the last fault and the rest of the counterexample.
+
+    Then it no longer matters how long an election takes, or whether the fault has blocked a client.
+    """
+    test = _on_time(clues)
+    last_fault = max((start for start, _ in clues.spans.values() if start < clues.end), default=clues.end)
+    following = (each for each in clues.evidence if 0 < each.invoked - last_fault < test.timeout)
+    first = min((_requested_at(clues, each) for each in following), default=test.time)
+    if first < test.time:
+        yield with_pause(test, first, test.timeout)
+
+
 def with_slack(clues: Clues) -> Proposals:
     """Separate operations of the counterexample that follow each other closely.
 
@@ -161,7 +181,7 @@ def with_slack(clues: Clues) -> Proposals:
     test = original = _on_time(clues)
     latest_first = sorted(clues.evidence, key=lambda each: each.invoked, reverse=True)
     for later, earlier in pairwise(latest_first):
-        requested = clues.run.timing.requested.get(later.index, later.invoked) - clues.run.record.started_at
+        requested = _requested_at(clues, later)
         if earlier.completed is not None and requested < original.time:
             slack = min(LEAD, SLACK * (earlier.completed - earlier.invoked))
             if 0 <= later.invoked - earlier.completed < slack // 2:
@@ -181,12 +201,12 @@ def rerolled_cores(clues: Clues) -> Iterator[Test]:
     most = int(MOST * len(test.requests))
     cores = [core for core in accumulate(islice(suspects(clues), GUESSES), or_) if 0 < len(core) <= most]
     for seed, core in enumerate(islice(cycle(cores), REROLLS)):
+        in_flight = (_with_requests_in_flight(clues, test, cores[0], random) for _ in range(NEARBY))
+        yield from (each for each in in_flight if len(each.requests) <= most)
         others = [place for place in range(len(test.requests)) if place not in core]
         for size in (random.randint(1, PADDING), len(others) // 4):
             padding = random.sample(others, min(size, most - len(core)))
             yield _with_only(clues, test, core.union(padding))
-        half = random.sample(sorted(core), len(core) // 2)
-        yield _with_only(clues, test, cores[0].union(half))
         yield replace(_with_only(clues, test, core), seed=seed)
 
 
@@ -266,6 +286,24 @@ def _with_suspects(clues: Clues) -> Iterator[Test]:
             yield _with_only(clues, test, kept)
 
 
+def _with_requests_in_flight(clues: Clues, test: Test, core: set[int], random: Random) -> Test:
+    """The `core` requests, and for each fault one more that is sent a random moment before the fault starts.
+
+    A fault may have to fall between a message and its acknowledgment. That moment moves with every removed request.
+    """
+    durations = [(each.completed or 0) - each.invoked for each in clues.run.history.operations if each.outcome == "ok"]
+    longest_lead = IN_FLIGHT * median_low(durations or [0])
+    timed = sorted((each.at, place) for place, each in enumerate(test.requests) if each.at is not None)
+    requests, kept = list(test.requests), set(core)
+    for started, _ in clues.spans.values():
+        start = started - clues.run.record.started_at
+        if earlier := [place for at, place in timed if at < start < test.time and place not in kept]:
+            place = random.choice(earlier[-NEARBY:])
+            requests[place] = changed(requests[place], at=max(0, start - random.randint(0, longest_lead)))
+            kept.add(place)
+    return _with_only(clues, replace(test, requests=tuple(requests)), kept)
+
+
 def _active(clues: Clues) -> list[int]:
     """The faults that were active while the failure came about. One that has waited in vain for a request was not."""
     idle = {each.unit for each in clues.run.record.effects if each.family in REQUESTS and not each.count}
@@ -292,10 +330,15 @@ def _on_time(clues: Clues) -> Test:
     """
     requests = list(clues.run.test.requests)
     for place, operation in operations_of_requests(clues.run, clues.run.test).items():
-        made = clues.run.timing.requested.get(operation.index, operation.invoked) - clues.run.record.started_at
+        made = _requested_at(clues, operation)
         if requests[place].at is not None and made < clues.run.test.time:
             requests[place] = changed(requests[place], at=made)
     return replace(clues.run.test, requests=tuple(requests))
+
+
+def _requested_at(clues: Clues, operation: Operation) -> int:
+    """The time of the test at which the operation was requested."""
+    return clues.run.timing.requested.get(operation.index, operation.invoked) - clues.run.record.started_at
 
 
 def _with_only(clues: Clues, test: Test, places: set[int]) -> Test:

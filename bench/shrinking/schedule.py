@@ -29,8 +29,8 @@ POLISH: Final = 15
 """The steps that only make a test easier to read may cost as much as so many repeats of the failed run."""
 WALK, REROLL, RESTART = 30, 15, 15
 """The budgets of three passes, in reruns of the failed run."""
-FEW_SCENES, FEW_REQUESTS = 2, 8
-"""A walk or a test of this size is not worth further passes."""
+FEW_REQUESTS: Final = 8
+"""A test of this size is not worth further passes."""
 
 
 def schedule(seeds: int) -> list[Pass]:
@@ -68,9 +68,9 @@ def finish(trials: Trials) -> None:
 
 
 def _shorter_walk(trials: Trials) -> None:
-    """Where attempts are costly, a walk is reduced by its scenes only until a few are left."""
+    """For costly attempts. Each scene that stays adds an election whose winner later cuts must preserve by luck."""
     with trials.separate_budget(WALK):
-        while len(trials.smallest.plan.walk) > FEW_SCENES:
+        while len(trials.smallest.plan.walk) > 1:
             attempts = (light_tails, FEW_SEEDS), (shorter_walks, 0), (shorter_walks, FEW_SEEDS)
             if not any(trials.first(step(trials.smallest), seeds) for step, seeds in attempts):
                 return
@@ -90,7 +90,7 @@ def _smaller_walk(trials: Trials, seeds: int) -> None:
 def _reroll(trials: Trials) -> None:
     """Look for a timing with which the most suspect requests fail almost alone."""
     with trials.separate_budget(REROLL):
-        _cuts(cuts.with_slack)(trials)
+        _cuts(cuts.with_slack, cuts.with_time_to_settle)(trials)
         while _is_large(trials):
             if not trials.first(cuts.rerolled_cores(clues_of(trials.smallest))):
                 return

@@ -2,6 +2,7 @@
 
 import shutil
 from collections.abc import Callable
+from dataclasses import replace as changed
 from itertools import islice
 from pathlib import Path
 
@@ -78,7 +79,7 @@ def test_a_costly_walk_loses_scenes_even_if_that_needs_another_seed() -> None:
     trials = trials_of(Test("raft", plan=plan, seed=100), lambda test: test.seed == 2 and needed in test.plan.walk)
     reduce_walk, *_ = schedule(seeds=0)
     reduce_walk(trials)
-    assert trials.smallest.plan.walk == (Scene(writes=1), needed)
+    assert trials.smallest.plan.walk == (needed,)
 
 
 def test_removing_requests_gives_up_when_every_proposal_loses_the_failure() -> None:
@@ -106,3 +107,12 @@ def test_a_quorum_read_without_write_back_shrinks_to_a_few_operations(
     shutil.copy(source, tmp_path)
     monkeypatch.chdir(tmp_path)
     assert len(shrink(run("quorum.py", seed=44, planner=5)).result.history) <= 8
+
+
+def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
+    requests = [Request("write", "x", number, at=number * SECOND // 10) for number in range(1, 20)]
+    fault = Fault(family="pause", on="s1", at="1550ms", lasts="10ms")
+    result = run(Test("raft", requests=requests, schedule=[fault], time="3s"))
+    clues = changed(clues_of(result), evidence=result.history.operations[-1:])
+    leads = {fault.at - each.at for test in rerolled_cores(clues) for each in test.requests}
+    assert sum(0 <= lead < SECOND // 25 for lead in leads) > 20
