@@ -21,7 +21,7 @@ from splitbrain.reports.origin import Origin
 from .allowance import Allowance
 from .definition.test import Test, run_id
 from .directories.names import OTHERS
-from .driving.strategy import strategy_of
+from .driving.plan_kind import plan_kind
 from .run import KEEPS_FAILURE, Progress, Recording, RunResult, run, store
 from .second_failures import may_lack_requests, with_workload_doubt
 
@@ -170,7 +170,7 @@ class Investigation:
 def expected_cost(test: Test, measured: RunResult) -> float:
     """The CPU seconds of a test that was cut from the `measured` run."""
     plan = test.plan
-    length = None if plan is None else strategy_of(plan).relative_length(plan, measured.plan, measured.record.effects)
+    length = None if plan is None else plan_kind(plan).relative_length(plan, measured.plan, measured.record.effects)
     if length is not None:
         share = length
     elif test.requests:

@@ -16,18 +16,18 @@ from splitbrain.reports.effort import Effort, RunKind
 from splitbrain.reports.sites import RunSites
 
 from ..definition.test import Test
-from ..driving.strategy import STRATEGIES
 from . import sizes
 from .aims import is_traced
 from .ledger import Ledger
-from .search_strategy import SearchState, Turn, search_strategy
+from .search_strategy import SearchState, Turn
 from .site_table import SiteTable
+from .strategies import STRATEGIES
 from .walks import is_store
 
 
 def kinds_of(test: Test) -> tuple[RunKind, ...]:
     """The kinds of runs that apply to a test, in the order in which a search begins with them."""
-    return tuple(kind for kind in STRATEGIES if search_strategy(kind).applies(test))
+    return tuple(kind for kind in STRATEGIES if STRATEGIES[kind].applies(test))
 
 
 class Scheduler:
@@ -65,7 +65,7 @@ class Scheduler:
         if kind == "aimed":
             self._add_to_table(self._teachers())
         state = SearchState(len(self._runs[kind]) - 1, self._fixed | self._ledger.avoided, self._ledger, self._table)
-        return search_strategy(kind).next_turn(test, state)
+        return STRATEGIES[kind].next_turn(test, state)
 
     def learn(self, number: int, work: int, sites: RunSites) -> None:
         """A run has ended, now or in an earlier sitting of its campaign."""

@@ -1,15 +1,13 @@
-"""The interface between a search and its strategies. bench/driving/strategy.py has their table."""
+"""The interface between a search and its strategies. strategies.py has their table."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from splitbrain.reports.effort import Effort, RunKind
-from splitbrain.support.loading import resolve
+from splitbrain.reports.effort import Effort
 
 from ..definition.test import Test
-from ..driving.strategy import STRATEGIES, Strategy
 from .ledger import Ledger
 from .search_run import SearchRun
 from .site_table import SiteTable
@@ -36,7 +34,7 @@ class Turn:
     unplaced: tuple[str, ...] = ()
 
 
-class SearchStrategy(Strategy, ABC):
+class SearchStrategy(ABC):
     search_run: type[SearchRun] | None = None
     """Runs a plan of this strategy, with the reruns that confirm and localize a failure. None if there are none."""
     has_risky_moves = False
@@ -53,8 +51,3 @@ class SearchStrategy(Strategy, ABC):
     @abstractmethod
     def renewed(self, test: Test, stored_plan: Mapping[str, Any]) -> Test:
         """The test with a fresh plan like a stored one, which may no longer fit the system's code."""
-
-
-def search_strategy(name: RunKind) -> SearchStrategy:
-    strategy: SearchStrategy = resolve(STRATEGIES[name].home)()
-    return strategy

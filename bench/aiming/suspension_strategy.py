@@ -5,13 +5,10 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from splitbrain.errors import UsageError
 from splitbrain.nemesis.aiming import tuning
-from splitbrain.nemesis.plan import Plan
 from splitbrain.reports.effort import Effort
 
 from ..definition.test import Test
-from ..driving.preparation import Prepared
 from . import sizes
 from .search_strategy import SearchState, SearchStrategy, Turn
 from .site_table import SiteTable
@@ -37,10 +34,3 @@ class ThreadSuspension(SearchStrategy):
         stalls = stored_plan["stalls"]
         ends_with_kills = bool(stalls["endings"]) and not stalls.get("after_checkpoints")
         return stalling(test, SiteTable(), ends_with_kills=ends_with_kills)
-
-    def validate(self, prepared: Prepared) -> None:
-        if not prepared.system.fault_model.traced:
-            raise UsageError("thread suspension requires an external program in simulated mode: use --mode simulated")
-
-    def describe(self, plan: Plan, scheduled: str) -> str:
-        return f"{scheduled}, with thread suspension" if plan.faults else "thread suspension"

@@ -4,11 +4,12 @@ Their clients choose a server themselves and retry, so requests cannot be addres
 what each handler sends. A scene can therefore end just as a server is elected or commits, before its peers hear of it.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Final
 
 from splitbrain.nemesis.aiming import tuning
 from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.scene import Scene
 from splitbrain.systems.system import FaultModel
 
@@ -25,15 +26,9 @@ _SIDE_FAULT: Final = UNTIL_UNDONE - 1
 
 class NodeWalkCourse(WalkCourse):
     def __init__(
-        self,
-        test: Test,
-        scenes: Sequence[Scene],
-        model: FaultModel,
-        groups: Mapping[str, str],
-        requests: WalkRequests,
-        first: int,
+        self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: WalkRequests
     ) -> None:
-        super().__init__(test, scenes, model, groups, requests, first)
+        super().__init__(test, plan, model, groups, requests)
         self._failover = model.failover or tuning.LEAST_ELECTION
         self._clients = test.clients
         self._hidden: dict[str, int] = {}

@@ -18,6 +18,7 @@ from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.cluster import PRIMARY_ROLES
 from splitbrain.nemesis.family import KILLS
 from splitbrain.nemesis.fault import Unit
+from splitbrain.nemesis.plan import Plan
 from splitbrain.nemesis.scene import Scene, Way
 from splitbrain.nemesis.selection import limit
 from splitbrain.reports.scenes import Change
@@ -37,15 +38,10 @@ class WalkCourse(SteppedCourse):
     """The world tells `count` of the packets. `changes` are the ends of the scenes so far."""
 
     def __init__(
-        self,
-        test: Test,
-        scenes: Sequence[Scene],
-        model: FaultModel,
-        groups: Mapping[str, str],
-        requests: WalkRequests,
-        first: int,
+        self, test: Test, plan: Plan, model: FaultModel, groups: Mapping[str, str], requests: WalkRequests
     ) -> None:
-        super().__init__(test, requests, first, 2 * model.failover if model.failover else tuning.PATIENCE)
+        super().__init__(test, requests, len(plan.faults), 2 * model.failover if model.failover else tuning.PATIENCE)
+        scenes = plan.walk
         self.count = PacketCount(needs_sends=model.traced and any(each.ends_at != "packets" for each in scenes))
         self._members = [name for name, group in groups.items() if scenes[0].group in ("", group)]
         self._tolerances = [model.tolerance(groups[name]) for name in self._members]

@@ -19,12 +19,12 @@ from splitbrain.reports.words import counted, printable
 from splitbrain.systems.system import System
 
 from ..aftermath import Aftermath
-from ..aiming.search_strategy import search_strategy
+from ..aiming.strategies import STRATEGIES
 from ..allowance import Allowance
 from ..definition.test import RunArguments, Test, from_keywords
 from ..directories.directory import REPORT, place
+from ..driving.plan_kind import strategy_name
 from ..driving.replay_command import replay_command
-from ..driving.strategy import strategy_name
 from ..investigation import Investigation, NotSaved
 from ..present_date import with_date_fallback
 from ..run import Recording, RunResult, run, store
@@ -135,7 +135,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
 
 def _run_variant(test: Test) -> RunResult:
     """An aimed test may have risky moves, which must be weighed."""
-    strategy = search_strategy(strategy_name(test.plan))
+    strategy = STRATEGIES[strategy_name(test.plan)]
     if not strategy.has_risky_moves or strategy.search_run is None:
         return run(test)
     known: list[RunResult] = []

@@ -17,10 +17,10 @@ from msgspec.structs import asdict, replace
 
 from splitbrain.errors import SplitbrainError
 
-from ...aiming.search_strategy import search_strategy
+from ...aiming.strategies import STRATEGIES
 from ...definition.test import Test
+from ...driving.plan_kind import strategy_name
 from ...driving.preparation import plan_of
-from ...driving.strategy import strategy_name
 from ..counting.causes import Cause, causes_of
 from ..running.job import Job
 from ..running.row import Repeat, Repeated, Row
@@ -141,7 +141,7 @@ def _anew(test: Test, seed: int, example: Mapping[str, Any]) -> Test:
     """A test of today's plan in place of an example. It aims at all sites, because the example's may have moved."""
     test = replace(test, seed=seed)
     stored_plan = example.get("plan", {})
-    strategy = search_strategy(strategy_name(stored_plan))
+    strategy = STRATEGIES[strategy_name(stored_plan)]
     return strategy.renewed(test, stored_plan) if strategy.applies(test) else test
 
 

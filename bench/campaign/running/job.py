@@ -24,12 +24,12 @@ from ...aftermath import Aftermath
 from ...aiming.ledger import work_of
 from ...aiming.run_sites import sites_of
 from ...aiming.search_run import SearchRun
-from ...aiming.search_strategy import search_strategy
+from ...aiming.strategies import STRATEGIES
 from ...allowance import Allowance
 from ...definition.catalogue import reading_once
 from ...definition.test import Test
+from ...driving.plan_kind import strategy_name
 from ...driving.replay_command import command, replay_command
-from ...driving.strategy import strategy_name
 from ...investigation import Investigation
 from ...run import Progress, Recording, RunResult, run, store
 from ...worlds.choice import kind_of_test
@@ -131,7 +131,7 @@ class _Work:
 
     def _run_and_blame(self) -> RunResult:
         job = self._job
-        search_run = search_strategy(strategy_name(job.test.plan)).search_run if job.blames else None
+        search_run = STRATEGIES[strategy_name(job.test.plan)].search_run if job.blames else None
         if search_run is None:
             return self._run(job.test, job.directory, tell=self._know)
         folder = None if job.directory is None else Path(job.directory).parent

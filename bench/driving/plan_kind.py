@@ -1,8 +1,4 @@
-"""The table of search strategies, and the part of their interface that a single run needs.
-
-A strategy is one class and one row of `STRATEGIES`. Its class derives from `SearchStrategy`
-(bench/aiming/search_strategy.py), which adds the planning of runs. Classes are loaded late, so a plain run needs none.
-"""
+"""The interface behind which a run handles the plans of all search strategies, and its implementations by name."""
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -30,13 +26,12 @@ class Entry(NamedTuple):
     home: str
 
 
-STRATEGIES: Final[dict[RunKind, Entry]] = {
-    "aimed": Entry("aim", "splitbrain.bench.aiming.crash_point_strategy:CrashPointInjection"),
-    "drawn": Entry("", "splitbrain.bench.aiming.random_strategy:RandomFaults"),
-    "walk": Entry("walk", "splitbrain.bench.aiming.churn_strategy:QuorumChurn"),
-    "stall": Entry("stalls", "splitbrain.bench.aiming.suspension_strategy:ThreadSuspension"),
+PLAN_KINDS: Final[dict[RunKind, Entry]] = {
+    "aimed": Entry("aim", "splitbrain.bench.driving.aimed_plan:AimedPlan"),
+    "walk": Entry("walk", "splitbrain.bench.driving.walk_plan:WalkPlan"),
+    "stall": Entry("stalls", "splitbrain.bench.driving.stall_plan:StallPlan"),
 }
-"""A search starts its strategies in this order."""
+"""The classes are loaded late, because a run with random faults needs none."""
 
 
 class Steering(NamedTuple):
@@ -44,10 +39,10 @@ class Steering(NamedTuple):
 
     course: SteppedCourse
     aimer: Aimer | None = None
-    count: PacketCount | None = None
+    packets: PacketCount | None = None
 
 
-class Strategy:
+class PlanKind:
     """How a plan is run. The defaults apply to a plain fault schedule."""
 
     guards_keys = True
@@ -69,14 +64,14 @@ class Strategy:
         return None
 
 
-def strategy_of(plan: Plan) -> Strategy:
+def plan_kind(plan: Plan) -> PlanKind:
     name = strategy_name(plan)
-    return Strategy() if name == "drawn" else resolve(STRATEGIES[name].home)()
+    return resolve(PLAN_KINDS[name].home)() if name in PLAN_KINDS else PlanKind()
 
 
 def strategy_name(plan: Plan | Mapping[str, Any] | None) -> RunKind:
     """The strategy of a plan, or of its stored form."""
-    for name, (field, _) in STRATEGIES.items():
+    for name, (field, _) in PLAN_KINDS.items():
         if plan.get(field) if isinstance(plan, Mapping) else getattr(plan, field, None):
             return name
     return "drawn"

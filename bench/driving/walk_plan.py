@@ -1,0 +1,60 @@
+"""Validates, runs and describes a plan with quorum churn."""
+
+from collections.abc import Sequence
+from itertools import cycle, islice
+
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.plan import Plan
+from splitbrain.nemesis.scene import needs_nodes
+from splitbrain.reports.words import counted
+from splitbrain.systems.system import System
+
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from .fault_phase import contacts_of
+from .node_walk_course import NodeWalkCourse
+from .only_reads import reads_of
+from .owed_reads import OwedReads
+from .plan_kind import PlanKind, Steering
+from .preparation import Prepared, deploy
+from .rounds import plain_writes
+from .walk_course import WalkCourse
+from .walk_requests import WalkRequests
+
+
+class WalkPlan(PlanKind):
+    guards_keys = False
+
+    def validate(self, prepared: Prepared) -> None:
+        scenes = prepared.plan.walk
+        if not prepared.kind.repeatable:
+            raise UsageError("quorum churn requires simulated mode: use --mode simulated")
+        if prepared.system.fault_model.traced and any(map(needs_nodes, scenes)):
+            raise UsageError("Scene: external programs do not support `hides`, `races` or `rule`: remove them")
+        group = scenes[0].group
+        members = sum(group in ("", each) for each in prepared.deployment.groups.values())
+        if not members:
+            raise UsageError(f"Scene: the group {group!r} does not exist: use one of the system's server groups")
+        if not 3 <= members <= prepared.test.clients:
+            raise UsageError(
+                "quorum churn requires at least 3 servers and one client per server: increase `servers` or `clients`"
+            )
+
+    def steering(self, test: Test, system: System, workload: Workload, calls: Calls, plan: Plan) -> Steering:
+        groups = deploy(system, test).groups
+        if system.fault_model.traced:
+            course_class, contacts = WalkCourse, contacts_of(test, system)
+        else:  # Any server may respond, even if there are more servers than clients.
+            course_class, contacts = NodeWalkCourse, list(islice(cycle(groups), max(test.clients, len(groups))))
+        owed = OwedReads(reads_of(workload, calls), contacts)
+        requests = WalkRequests(calls.faults, owed, plain_writes(calls), calls.reconfigure)
+        model = system.fault_model.among(groups)
+        course = course_class(test, plan, model, groups, requests)
+        return Steering(course, packets=course.count)
+
+    def describe(self, plan: Plan, scheduled: str) -> str:
+        return f"quorum churn, {counted(len(plan.walk), 'step')}"
+
+    def relative_length(self, plan: Plan, original: Plan, effects: Sequence[Effect]) -> float:
+        return len(plan.walk) / max(1, len(original.walk))
