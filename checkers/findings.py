@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from splitbrain.histories.operation import Operation, Value
 
+from .anomaly_names import anomaly_name
 from .models.values import show
 from .verdict import Validity, Verdict
 
@@ -59,7 +60,7 @@ def verdict(
         ],
     }
     if wrong:
-        kinds = [f"{name}: {_named(findings)}" for name, findings in by_name.items()]
+        kinds = [f"{anomaly_name(name)}: {_named(findings)}" for name, findings in by_name.items()]
         more = [f"and {len(kinds) - KINDS} more like these"] if len(kinds) > KINDS else []
         reason = "; ".join((*kinds[:KINDS], *more))
         return Verdict(checker, Validity.INVALID, reason, details=told)

@@ -3,8 +3,10 @@
 from collections.abc import Callable, Sequence, Set
 from typing import Final
 
+from splitbrain.checkers.anomaly_names import anomaly_name
+
 from .crash_text import with_fatal_line
-from .names import anomaly_name, verdict_label
+from .names import verdict_label
 from .record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, RunRecord
 from .story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines

@@ -11,7 +11,6 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
 from . import legacy
-from .assertions import MAY_BE_LOST
 from .cause import alike
 from .origin import CRASH, LIVENESS, Origin
 from .record import Crash, Finding, RunRecord
@@ -155,7 +154,7 @@ def cause(run: Graded) -> str:
     record = run.record
     if sign := first_sign(run):
         return sign.cause
-    if record.grade == "unknown" and record.sentence.startswith(MAY_BE_LOST):
+    if record.grade == "unknown" and "lost-assertions" in record.doubts:
         return f"unknown: {_first(record.sentence)}"
     return "" if record.grade == "valid" else f"{record.grade}: {alike(record.sentence.partition(ERRORS)[0])}"
 

@@ -27,6 +27,7 @@ _DOUBTS: Final[Mapping["Doubt", str]] = {
     "risky-move": "it fails only with ",
     "overloaded": "overloaded: ",
     "unchecked": "the check was interrupted; ",
+    "lost-assertions": "assertions may have been lost",
 }
 _DOUBTS_IN_WARNINGS: Final[Mapping["Doubt", str]] = {
     "control-pending": "the search had skipped time or chosen larger sizes",

@@ -1,4 +1,4 @@
-"""Display names for verdicts, anomalies, campaign statuses and fault types.
+"""Display names for verdicts, failure groups, campaign statuses and fault types.
 
 JSON and stored runs keep their released identifiers. Output for people translates them here. An identifier that is
 not in a table is displayed unchanged.
@@ -7,31 +7,11 @@ not in a table is displayed unchanged.
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
+from splitbrain.checkers.anomaly_names import anomaly_name
+
 INCONCLUSIVE: Final = "inconclusive"
 
 VERDICTS: Final[Mapping[str, str]] = dict.fromkeys(("unknown", "vacuous", "inert"), INCONCLUSIVE)
-
-ANOMALIES: Final[Mapping[str, str]] = {
-    "value nobody wrote": "value never written",
-    "value of another key": "value from another key",
-    "refused, yet visible": "failed write took effect",
-    "two successful compare-and-sets of one value": "conflicting compare-and-sets",
-    "refused without cause": "spurious precondition failure",
-    "one tag for two contents": "tag reused for different content",
-    "version nobody wrote": "version never written",
-    "append that answers another string": "wrong append result",
-    "put that replaced nothing": "old value survived a put",
-    "went back": "non-monotonic counter",
-    "token not greater than before": "non-increasing fencing token",
-    "element nobody added": "element never added",
-    "element nobody enqueued": "element never enqueued",
-    "element nobody pushed": "element never pushed",
-    "element there twice": "duplicate element",
-    "found empty, yet was not": "incorrectly reported empty",
-    "row nobody wrote": "row never written",
-    "configuration nobody made": "configuration never created",
-    "wrong answer": "wrong response",
-}
 
 STATUSES: Final[Mapping[str, str]] = {"back": "regressed", "gone": "resolved", "no verdict": INCONCLUSIVE}
 
@@ -51,12 +31,6 @@ def verdict_name(grade: str) -> str:
 def verdict_label(grade: str) -> str:
     """The first word of a verdict line, such as `VALID` or `INCONCLUSIVE`."""
     return verdict_name(grade).upper()
-
-
-def anomaly_name(anomaly: str) -> str:
-    """Also accepts the name of a failure that starts with its checker, such as `ping: wrong answer`."""
-    checker, colon, identifier = anomaly.rpartition(": ")
-    return checker + colon + ANOMALIES.get(identifier, identifier)
 
 
 def group_name(name: str) -> str:

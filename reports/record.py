@@ -14,7 +14,7 @@ from .story import Story
 from .tested import Tested
 
 Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]
-Doubt = Literal["risky-move", "control-pending", "partial-workload", "overloaded", "unchecked"]
+Doubt = Literal["risky-move", "control-pending", "partial-workload", "overloaded", "unchecked", "lost-assertions"]
 """A state that qualifies the grade of a run. docs/reference/results.md describes each."""
 
 EXACT_REPLAY = "replays it exactly"

@@ -5,12 +5,13 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from msgspec import Struct
 
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.nemesis.display import displayed
 
 from .crash_text import split_log
-from .names import anomaly_name, fault_name, shown_facts, verdict_label, verdict_name
+from .names import fault_name, shown_facts, verdict_label, verdict_name
 from .times import TimeFormat
 from .words import clipped, counted, duration, plain
 

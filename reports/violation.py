@@ -7,6 +7,7 @@ from typing import Final, cast
 
 import msgspec
 
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
@@ -15,7 +16,6 @@ from .clients import client_names
 from .explain import explanations
 from .failure import Failure, Graded, failure_of, first_sign
 from .implied_values import left, shown
-from .names import anomaly_name
 from .record import Crash, Finding, RunRecord
 from .words import OK, answer, clipped, counted, either, keyed_request, name, plain, show
 
@@ -140,10 +140,11 @@ def _first_finding(verdict: Verdict) -> str:
     if not isinstance(findings, list) or not findings or not isinstance(findings[0], dict):
         return first
     anomaly, value = findings[0].get("anomaly"), findings[0].get("value")
-    if type(value) is not int or not first.startswith(f"{anomaly}: {value}"):
+    name = anomaly_name(str(anomaly))
+    if type(value) is not int or not first.startswith(f"{name}: {value}"):
         return first
     others = sum(each.get("anomaly") == anomaly for each in findings) - 1
-    return f"{anomaly}: the value {value}" + (f" and {counted(others, 'other value')}" if others else "")
+    return f"{name}: the value {value}" + (f" and {counted(others, 'other value')}" if others else "")
 
 
 def _value_after(operation: Operation) -> str | None:

@@ -6,11 +6,12 @@ from typing import Any, Final, TypeVar, cast
 
 import msgspec
 
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.reading import Reading, command_line
 from splitbrain.reports.clients import client_names, names_in_file, renamed
-from splitbrain.reports.names import anomaly_name, verdict_label, verdict_name
+from splitbrain.reports.names import verdict_label, verdict_name
 from splitbrain.reports.summary import TONES, Line
 from splitbrain.reports.words import counted, printable
 from splitbrain.support import output_file

@@ -89,7 +89,7 @@ def record_of(
         place=place_of_walk(summary.changes) if grade in ("invalid", "crashed") else "",
         unserved_majority=outage.servers if outage else (),
         cut_short=bool(played.interrupted),
-        doubts=_doubts(played, interrupted),
+        doubts=played.world.doubts if graded == of_world else _doubts(played, interrupted),
         ignored=ignored,
         server_count=servers,
     )

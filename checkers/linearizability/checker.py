@@ -17,6 +17,7 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
 from splitbrain.support.memory_limit import has_memory_limit
 
+from ..anomaly_names import anomaly_name
 from ..checker import Budget, Checker, Stream
 from ..models.catalogue import model_of
 from ..models.model import UNNAMED, Model
@@ -25,6 +26,7 @@ from ..signatures import Signature, Signatures
 from ..verdict import Evidence, Validity, Verdict
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
+from .engines.meter import Reason
 from .engines.registers import is_register
 from .engines.table import BY_NAME
 from .in_columns import FIRST_LOOK, MORE, Known, from_columns
@@ -120,7 +122,7 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
         yield judgements()
 
 
-_UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", engine="zones")
+_UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time limit was reached", limit=Reason.TIME, engine="zones")
 """The result for objects that there was no time to look at."""
 
 
@@ -337,7 +339,9 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
     """Why it is not valid. Times are told in seconds since `begin`, and not at all without it."""
     if result.conflict is not None:
         shown = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
-        return f"{result.conflict.anomaly} (operation{'s' * (len(result.conflict.operations) > 1)} {shown})"
+        return (
+            f"{anomaly_name(result.conflict.anomaly)} (operation{'s' * (len(result.conflict.operations) > 1)} {shown})"
+        )
     # Registers are mostly decided in columns, which do not record where the search stopped. Their evidence says it.
     if result.validity is Validity.INVALID and result.reached is not None and not is_register(model):
         return f"the search stopped at operation {result.reached}"
@@ -353,8 +357,7 @@ def _reason(model: Model, operations: Sequence[Operation], result: EngineResult,
         got = f"; it reached the end of operation {reached.index}{at}, {returned} of {len(operations)} operations"
     from .undecided import advice_for
 
-    more = next((each for each in ("states", "memory") if each in result.reason), "time")
-    return f"{result.reason}{got}; {advice_for(model, operations, more)}"
+    return f"{result.reason}{got}; {advice_for(model, operations, result.limit)}"
 
 
 def _objects(model: Model, history: History, known: Known) -> dict[Value, list[Operation]]:
@@ -455,7 +458,9 @@ def _summary(judgements: Sequence[KeyVerdict], evidence: Sequence[Evidence] | No
 
 def _named(evidence: Evidence) -> str:
     """The name of the anomaly, or where it is if it has no name."""
-    return f"no order explains operation {evidence.culprit}" if evidence.anomaly == UNNAMED else evidence.anomaly
+    if evidence.anomaly == UNNAMED:
+        return f"no order explains operation {evidence.culprit}"
+    return anomaly_name(evidence.anomaly)
 
 
 def _count(number: int, what: str) -> str:

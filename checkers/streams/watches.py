@@ -19,6 +19,7 @@ from typing import Any, Final, NamedTuple
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
+from ..anomaly_names import anomaly_name
 from ..checker import Budget, Checker
 from ..findings import ValueAnomaly, verdict
 from ..models.values import show
@@ -69,7 +70,9 @@ class _Watches:
         places = ", ".join(str(each.index) for each in wrong[0].operations)
         several = "s" * (len(wrong[0].operations) > 1)
         more = f", and {len(wrong) - 1:,} more" if len(wrong) > 1 else ""
-        return replace(found, reason=f"{wrong[0].anomaly}: {wrong[0].value} (operation{several} {places}){more}")
+        return replace(
+            found, reason=f"{anomaly_name(wrong[0].anomaly)}: {wrong[0].value} (operation{several} {places}){more}"
+        )
 
 
 def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:

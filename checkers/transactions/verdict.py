@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from splitbrain.histories.transactions.columns import Transactions
 from splitbrain.histories.transactions.problems import Problem
 
+from ..anomaly_names import anomaly_name
 from ..verdict import Validity
 from .analysis import SMALL, IsolationAnalysis, Violation
 from .levels import (
@@ -48,7 +49,7 @@ class LevelVerdict(Struct, frozen=True):
     def clause(self) -> str:
         """The verdict in words."""
         if self.anomaly:
-            return f"{in_words(self.level)} is violated ({self.anomaly.also or self.anomaly.name})"
+            return f"{in_words(self.level)} is violated ({self.anomaly.also or anomaly_name(self.anomaly.name)})"
         return f"{in_words(self.level)} {f'is unknown because {self.reason}' if self.reason else 'holds'}"
 
 
@@ -107,7 +108,7 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
         lines: list[str] = []
         for anomaly in self.anomalies.values():
             explanation = Explanation(self.transactions, anomaly)
-            lines.append(f"{anomaly.title}: {explanation.summary}.")
+            lines.append(f"{anomaly_name(anomaly.title)}: {explanation.summary}.")
             lines += [f"  {line}" for line in (explanation.who(), *explanation.steps())]
         return tuple(lines)
 

@@ -125,7 +125,10 @@ def test_operations_by_other_names(capsys: pytest.CaptureFixture[str]) -> None:
 def test_collections_by_name(capsys: pytest.CaptureFixture[str]) -> None:
     path = paired((0, "generate", None, 7), (1, "generate", None, 7))
     assert check(path) == 1
-    assert "given out twice: 7" in capsys.readouterr().out
+    assert "duplicate ID: 7" in capsys.readouterr().out
+    assert check(path, "--json") == 1
+    (finding,) = json.loads(capsys.readouterr().out)["details"]["findings"]
+    assert (finding["anomaly"], finding["value"]) == ("given out twice", 7)
     assert check(path, "--model", "total-queue") == 254
     assert "is a generate: the checker total-queue supports dequeue, drain, enqueue" in capsys.readouterr().err
     path = paired((0, "acquire", None, 2), (1, "acquire", None, 3))

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.transactions import anomalies
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
 from splitbrain.histories.transactions.problems import NAMES
 from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS, about
-from splitbrain.reports.names import anomaly_name
 
 ROOT = Path(__file__).parents[2]
 

@@ -86,6 +86,8 @@ class Collector:
         assertions = tuple(self._assertions[key] for key in sorted(self._assertions))
         findings = sorted(self._findings.values(), key=lambda each: each.time)
         events = sorted((each for own in self._events.values() for each in own), key=lambda each: each.time)
+        if problem := self._problem or self._unflushed():
+            record = replace(record, objection=("unknown", problem), doubts=("lost-assertions",))
         return replace(
             record,
             assertions=assertions,
@@ -93,7 +95,6 @@ class Collector:
             events=tuple(replace(each, time=within_run(each.time)) for each in events),
             facts=(*record.facts, ("assertions", run_sentence(assertions))) if assertions else record.facts,
             warnings=(*record.warnings, *self._all_warnings()),
-            objection=("unknown", problem) if (problem := self._problem or self._unflushed()) else record.objection,
         )
 
     def _unflushed(self) -> str:

@@ -12,7 +12,7 @@ import msgspec
 
 from splitbrain.errors import UsageError
 from splitbrain.systems.cluster import Address, Risk, RunningCluster, address_of
-from splitbrain.systems.database import Refused, Site, Unknown, dial
+from splitbrain.systems.database import NoPrimary, Refused, Site, Unknown, dial
 from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
 from splitbrain.systems.running.clients import sites_of
 from splitbrain.systems.running.kill_risks import worst
@@ -84,7 +84,7 @@ def explained(cluster: RunningCluster, error: Exception) -> str:
     reason = cluster.masked(reason_of(error))
     if _is_login(error) and not cluster.secrets:
         return f"{reason} (no password was provided: set SPLITBRAIN_PASSWORD)"
-    if reason == "no primary":
+    if isinstance(error, NoPrimary):
         return "no server accepts writes: add the address of the primary"
     if isinstance(error, ConnectionResetError | TimeoutError):
         return f"{reason} (is it up, and does it need tls=on?)" if cluster.settings["tls"] == "off" else reason

@@ -101,7 +101,9 @@ def _by(engine: Engine, problem: Problem, limits: Limits) -> EngineResult:
     try:
         return replace(run(problem, limits), engine=engine.name)
     except SpentError as spent:
-        return EngineResult(Validity.UNKNOWN, reason=limit_reached(spent.args[0], limits), engine=engine.name)
+        limit = spent.args[0]
+        reason = limit_reached(limit, limits.configurations)
+        return EngineResult(Validity.UNKNOWN, reason=reason, limit=limit, engine=engine.name)
 
 
 def _why(engine: str) -> str:

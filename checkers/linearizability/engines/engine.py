@@ -39,6 +39,7 @@ class EngineResult(Struct, frozen=True):
     and `reached`, where that is known, at the return of which operation the engine gave up. `work` counts the steps it
     took. `engine` names it, `choice` says why it was taken, `native` whether native code gave the answer. `conflict` is
     given by engines that know what went wrong, and `partial` by searches: the partial linearization that got furthest.
+    `limit` is the limit that ended an undecided search.
     """
 
     validity: Validity
@@ -51,6 +52,7 @@ class EngineResult(Struct, frozen=True):
     native: bool = False
     reached: int | None = None
     partial: Sequence[int] = ()
+    limit: Reason = Reason.NONE
 
 
 @dataclass(frozen=True)
@@ -104,10 +106,10 @@ def result_of_order(order: Sequence[Operation] | None, work: int) -> EngineResul
     return EngineResult(Validity.VALID, tuple(operation.index for operation in order), work=work)
 
 
-def limit_reached(reason: Reason, limits: Limits) -> str:
+def limit_reached(reason: Reason, max_states: int | None) -> str:
     """The limit that has ended an engine, in words."""
     if reason is Reason.CONFIGURATIONS:
-        return f"the search reached {limits.configurations} states"
+        return f"the search reached {max_states} states"
     return {Reason.TIME: "the time limit was reached", Reason.MEMORY: "the memory limit was reached"}.get(
         reason, "it was stopped"
     )

@@ -8,8 +8,8 @@ from ...checker import Budget
 from ...models.model import Model, State
 from ...models.values import canonical
 from ...verdict import Validity
-from .engine import EngineResult, Problem
-from .meter import Limits
+from .engine import EngineResult, Problem, limit_reached
+from .meter import Limits, Reason
 
 OF_A_CONFIGURATION = 1_000
 """How many bytes a configuration and what leads to it take, about."""
@@ -43,7 +43,10 @@ def search(model: Model, operations: Sequence[Operation], budget: Budget) -> Eng
     if validity is Validity.UNKNOWN:
         completed = sum(operation.return_ is not None for operation in operations)
         reached = f"at most {info.statistics.deepest} of {completed} operations were linearized"
-        return EngineResult(validity, reason=f"{_limit(result.reason, budget)}; {reached}", work=work)
+        limit = _limit(result.reason, budget)
+        return EngineResult(
+            validity, reason=f"{limit_reached(limit, budget.configurations)}; {reached}", limit=limit, work=work
+        )
     longest = info.partial_linearizations()[0]
     if validity is Validity.INVALID:
         ordered = {*max(longest, key=len, default=[])}
@@ -59,12 +62,12 @@ def _most(budget: Budget) -> int | None:
     return min((each for each in those if each is not None), default=None)
 
 
-def _limit(reason: str | None, budget: Budget) -> str:
+def _limit(reason: str | None, budget: Budget) -> Reason:
     if reason is not None and reason.startswith("timeout"):
-        return "the time limit was reached"
+        return Reason.TIME
     if _most(budget) != budget.configurations:
-        return "the memory limit was reached"
-    return f"the search reached {budget.configurations} states"
+        return Reason.MEMORY
+    return Reason.CONFIGURATIONS
 
 
 class _Table:

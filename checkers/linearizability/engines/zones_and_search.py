@@ -74,8 +74,10 @@ def _result_of(answer: SearchResult, rows: Sequence[Operation], limits: Limits) 
     work, native = answer.configurations, kernel.NATIVE
     reached = None if answer.valid or answer.operation is None else rows[answer.operation].index
     if answer.valid is None:
-        reason = limit_reached(answer.reason, limits)
-        return EngineResult(Validity.UNKNOWN, reason=reason, work=work, native=native, reached=reached)
+        reason = limit_reached(answer.reason, limits.configurations)
+        return EngineResult(
+            Validity.UNKNOWN, reason=reason, limit=answer.reason, work=work, native=native, reached=reached
+        )
     order = tuple(rows[number].index for number in answer.order)
     if not answer.valid:
         return EngineResult(Validity.INVALID, work=work, native=native, reached=reached, partial=order)

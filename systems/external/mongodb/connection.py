@@ -14,7 +14,7 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.histories.value import to_value
 
-from ...database import Refused, Site, Unknown
+from ...database import NoPrimary, Refused, Site, Unknown
 from ..drivers import is_strict
 from ..sql import steps_of
 from .link import collection, link, reason
@@ -84,7 +84,7 @@ class Client:
             yield
         except PyMongoError as error:
             unsent = self._strict and self.reconnects and isinstance(error, ServerSelectionTimeoutError)
-            raise (Refused("no primary") if unsent else Unknown(reason(error))) from None
+            raise (NoPrimary("no primary") if unsent else Unknown(reason(error))) from None
 
     def _read(self, key: Value, session: ClientSession | None = None) -> Value:
         found = (self._reads if session is None else self.documents).find_one({"_id": key}, session=session)

@@ -208,6 +208,7 @@ def test_a_run_that_may_have_lost_an_assertion_does_not_pass(tmp_path: Path, mon
     monkeypatch.syspath_prepend(tmp_path)
     result = run("by_hand:system", "recorded", seed=1, faults="none", clients=1, operations=5)
     assert (result.grade, result.exit_code, command(["check", "recorded"])) == ("unknown", 2, 2)
+    assert result.record.doubts == ("lost-assertions",)
     assert result.record.sentence.endswith("; s1: it is not JSON: the journal has a gap")
     assert cause(result) == "unknown: assertions may have been lost, because a server wrote a line that cannot be read"
 

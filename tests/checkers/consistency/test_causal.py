@@ -179,7 +179,8 @@ def test_a_deleted_value_that_comes_back() -> None:
 
 def test_a_read_of_a_failed_write() -> None:
     steps: list[Step] = [(0, "write", 1, None, "fail", 0, 1), (1, "read", None, 1, "ok", 2, 3)]
-    assert "value nobody wrote" in causal.check(build(steps), Budget()).reason
+    (finding,) = causal.check(build(steps), Budget()).details["findings"]
+    assert (finding["anomaly"], finding["value"]) == ("value nobody wrote", 1)
 
 
 def test_a_value_written_twice_says_nothing() -> None:

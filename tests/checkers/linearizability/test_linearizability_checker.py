@@ -6,6 +6,7 @@ from collections.abc import Hashable, Sequence
 import pytest
 from msgspec.structs import replace
 
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.engines import kernel
@@ -118,7 +119,7 @@ def test_anomalies_are_named_and_shown(anomaly: str) -> None:
     (evidence,) = verdict.evidence
     assert verdict.validity is Validity.INVALID
     named = f"no order explains operation {culprit}" if anomaly == "not linearizable" else anomaly
-    assert verdict.reason == f'not linearizable: {named} on key "x"'
+    assert verdict.reason == f'not linearizable: {anomaly_name(named)} on key "x"'
     assert evidence.anomaly == anomaly
     assert [operation.index for operation in evidence.operations] == shown
     assert evidence.culprit == culprit
@@ -335,3 +336,11 @@ def test_of_very_many_keys_those_that_are_wrong_are_listed_first() -> None:
     assert len(listed) == 1_000
     assert (listed[0]["key"], listed[0]["validity"]) == ("k500", "invalid")
     assert verdict.details["engines"] == {"zones": {"keys": 1_100, "native": kernel.NATIVE}}
+
+
+@pytest.mark.parametrize("engine", ["search", "porcupine"])
+@pytest.mark.parametrize(
+    ("budget", "advice"), [(Budget(configurations=50), "increase --max-states"), (Budget(bytes=1000), "more memory")]
+)
+def test_the_advice_names_the_limit_that_was_reached(engine: str, budget: Budget, advice: str) -> None:
+    assert advice in linearizable("register", engine=engine).check(History(hard()), budget).reason

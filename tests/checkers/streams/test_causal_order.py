@@ -22,7 +22,9 @@ def test_what_was_read_comes_before_what_is_said_then() -> None:
     ]
     verdict = causal_order.check(build(steps), BUDGET)
     assert verdict.validity is Validity.INVALID
-    assert verdict.reason == 'before what caused it: "answer" (operations 1, 3)'
+    assert verdict.details["findings"] == [
+        {"anomaly": "before what caused it", "value": "answer", "operations": [1, 3]}
+    ]
     late = [*steps[:3], (2, "read", None, ("question", "answer"), "ok", 6, 7)]
     assert causal_order.check(build(late), BUDGET).validity is Validity.VALID
 

@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 import splitbrain
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import HistoryError
 
@@ -100,7 +101,8 @@ def test_a_correct_log_is_valid(judged, operations) -> None:
 def test_each_anomaly_is_named(judged, anomaly: str, operations) -> None:
     verdict = judged(*operations)
     assert verdict.validity is Validity.INVALID
-    assert verdict.reason.startswith(anomaly)
+    assert verdict.details["findings"][0]["anomaly"].partition(" in log ")[0] == anomaly
+    assert verdict.reason.startswith(anomaly_name(anomaly))
 
 
 @pytest.mark.parametrize(

@@ -34,7 +34,7 @@ WRITES = ("append", "w")
 @pytest.mark.parametrize(
     ("steps", "found"),
     [
-        ([txn(0, ("r", "x", 7))], "read-uncommitted: (value nobody wrote)"),
+        ([txn(0, ("r", "x", 7))], "read-uncommitted: (value never written)"),
         (
             [
                 txn(0, ("append", "x", 1), ("append", "y", 1)),

@@ -80,7 +80,7 @@ def test_transactions_that_read_each_other() -> None:
 
 
 def test_a_value_of_nobody_and_servers_that_differ() -> None:
-    assert verdict(txn(1, 2, (r("x"),), (r("x", 7),)), last(4, x=None))[1].endswith("(value nobody wrote)")
+    assert verdict(txn(1, 2, (r("x"),), (r("x", 7),)), last(4, x=None))[1].endswith("(value never written)")
     other = txn(8, 4, (r("x", "s2"),), (r("x", None),))
     assert "differ" in verdict(txn(0, 0, (w("x", 1),)), last(4, x=1), other)[1]
 
