@@ -13,6 +13,7 @@ from msgspec.structs import replace
 import splitbrain
 from splitbrain import Budget, ContractError, History, HistoryError, Model, Operation, UsageError, Validity
 from splitbrain.bench.definition import catalogue
+from splitbrain.reports.record import SAME_SEED
 
 OWN = dataclasses.replace(catalogue.system("exactly_once"))
 
@@ -234,7 +235,7 @@ def test_objects_lists_and_mappings_stand_for_their_names(tmp_path: Path) -> Non
     plan.write_text('[{"family": "kill", "at": 100000000, "lasts": 1000000000, "on": "one"}]')
     result = splitbrain.run(sb.Test(system="raft", seed=1, faults=plan))
     assert result.test.schedule == (KILL,)
-    assert result.record.again == "runs it again with the same seed"
+    assert result.record.again == SAME_SEED
     command = splitbrain.run(sb.Test(system="raft", seed=1, schedule=[KILL])).record.command
     assert command.startswith(
         "from splitbrain import *; run(Test(system='raft', workload='register', seed=1, schedule=(F"

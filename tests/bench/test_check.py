@@ -137,8 +137,8 @@ def test_a_folder_without_a_history_is_an_error(capsys: pytest.CaptureFixture[st
 
 def test_a_model_may_be_told_what_it_holds_at_first(capsys: pytest.CaptureFixture[str]) -> None:
     path = write("h.edn", ZERO)
-    assert check(path) == 1
-    assert "value never written" in capsys.readouterr().out
+    assert check(path, "--json") == 1
+    assert json.loads(capsys.readouterr().out)["evidence"][0]["anomaly"] == "value nobody wrote"
     assert check(path, "--model", "register:0") == 0
     assert "(model register:0; " in capsys.readouterr().out
     assert check(path, "--model", "cas-register0") == 0

@@ -43,7 +43,7 @@ def test_a_level_is_asked_for(skew: str, capsys: pytest.CaptureFixture[str]) -> 
     assert run(["check", skew, "--level", "snapshot-isolation"]) == 0
     assert run(["check", skew, "--level", "Serializable"]) == 1
     assert run(["check", skew, "--level", "repeatable-read"]) == BAD_INPUT
-    assert "is ambiguous" in capsys.readouterr().err
+    assert "repeatable read is ambiguous" in capsys.readouterr().err
     assert run(["check", skew, "--level", "causal", "--model", "register"]) == BAD_INPUT
     assert run(["check", skew, "--model", "multi-register"]) == 1  # as before there were levels
 

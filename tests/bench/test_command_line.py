@@ -19,8 +19,9 @@ from splitbrain.bench.campaign.running.job import Job, carry_out
 from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import system
-from splitbrain.bench.directories.directory import read_recorded
+from splitbrain.bench.directories.directory import read_recorded, read_results
 from splitbrain.checkers.linearizability.engines import kernel
+from splitbrain.reports.record import RunRecord
 
 HERE = Path(__file__).parent
 STALE_READ = """{"format":"splitbrain","version":1}
@@ -45,6 +46,10 @@ def splitbrain(*arguments: object) -> int:
 
 def ping(system: str, *arguments: object) -> int:
     return splitbrain("run", f"faulty_systems:{system}", "--faults", "none", "--operations", 10, *arguments)
+
+
+def latest_record() -> RunRecord:
+    return read_results(Path("runs/latest")).record
 
 
 def history(name: str, text: str) -> Path:
@@ -112,19 +117,25 @@ def test_1_for_a_broken_invariant(capsys: pytest.CaptureFixture[str]) -> None:
 
 def test_1_for_a_system_that_is_not_live_after_heal(capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("tired") == 1
-    assert "client c0: no ping succeeded within 1 s" in capsys.readouterr().out
+    liveness = latest_record().liveness
+    assert (liveness.promised, liveness.met, liveness.reason) == (True, False, "ping")
+    assert liveness.sentence in capsys.readouterr().out
 
 
 def test_2_for_a_vacuous_run(capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("silent", "--beyond-tolerance") == 2
-    assert capsys.readouterr().out.startswith("INCONCLUSIVE  none of the 15 operations was ok")
+    record = latest_record()
+    assert (record.grade, record.tested.succeeded) == ("vacuous", 0)
+    assert capsys.readouterr().out.startswith(f"INCONCLUSIVE  {record.sentence}")
 
 
 def test_2_for_an_inert_run(capsys: pytest.CaptureFixture[str]) -> None:
     late = [{"family": "kill", "on": "s1", "at": 10**15, "lasts": "1s"}]
     Path("late.json").write_text(json.dumps(late))
     assert splitbrain("run", "faulty_systems:echo", "--faults", "late.json") == 2
-    assert capsys.readouterr().out.startswith("INCONCLUSIVE  1 fault was planned, but it had no effect")
+    record = latest_record()
+    assert (record.grade, record.faults_begun) == ("inert", 0)
+    assert capsys.readouterr().out.startswith(f"INCONCLUSIVE  {record.sentence}")
 
 
 def hard(values: int) -> str:
@@ -148,6 +159,8 @@ def hard(values: int) -> str:
 def test_2_for_unknown(capsys: pytest.CaptureFixture[str]) -> None:
     assert splitbrain("check", history("h.jsonl", hard(9)), "--time", "1ns") == 2
     assert capsys.readouterr().out.startswith("INCONCLUSIVE")
+    assert splitbrain("check", "h.jsonl", "--time", "1ns", "--json") == 2
+    assert json.loads(capsys.readouterr().out)["grade"] == "unknown"
 
 
 @pytest.mark.slow
@@ -348,6 +361,7 @@ def test_a_workload_that_raises_is_a_crash(capsys: pytest.CaptureFixture[str]) -
 @pytest.mark.parametrize("options", [(), ("--stop-on-violation",)])
 def test_a_checker_that_raises_is_no_verdict(options: Sequence[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("misjudged", *options) == 2
+    assert latest_record().grade == "unknown"
     assert capsys.readouterr().out.startswith("INCONCLUSIVE  the checker linearizable raised ZeroDivisionError: ")
     assert splitbrain("check", "runs/latest", "--model", "register") == 254
     assert Path("runs/latest/report.html").exists()

@@ -1,5 +1,6 @@
 """A store of Jepsen, as `splitbrain check` is given it: a folder with much else than histories, or an archive of it."""
 
+import json
 import shutil
 import tarfile
 from pathlib import Path
@@ -65,7 +66,9 @@ def test_one_run(name: str, store: Path, capsys: pytest.CaptureFixture[str]) -> 
 def test_a_run_that_was_killed_has_only_its_log(store: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run_ = store / "latest"
     (run_ / "history.edn").unlink()
-    assert check(run_, capsys)[1] == ["INCONCLUSIVE history.txt"]  # it has only a write
+    assert run(["check", str(run_), "--json"]) == 2
+    result = json.loads(capsys.readouterr().out)
+    assert (result["grade"], Path(result["history"]).name) == ("vacuous", "history.txt")  # it has only a write
 
 
 def test_what_somebody_else_put_there_counts(store: Path, capsys: pytest.CaptureFixture[str]) -> None:

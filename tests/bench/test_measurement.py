@@ -10,6 +10,7 @@ from splitbrain.bench.definition.generators import Repeat, Request
 from splitbrain.bench.definition.workload import Calls, Workload
 from splitbrain.bench.directories.directory import read_results
 from splitbrain.bench.judging.leaders import Leaders
+from splitbrain.bench.judging.objections import NO_SPLIT_BRAIN, UNTESTED
 from splitbrain.bench.judging.writes import acknowledged_writes
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models.registers import register
@@ -139,7 +140,7 @@ def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
     pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
     record = run(Test(system=f"{__name__}:never_fails_over", seed=1, schedule=[pause])).record
     assert record.tested.failover_missed
-    assert "0 failovers; faults: 1 pause" in record.sentence
+    assert (record.grade, record.tested.episodes) == ("valid", {"pause": 1})
     assert "no failover" not in record.sentence
 
 
@@ -165,7 +166,8 @@ def test_a_fault_that_meets_no_operation_is_inert() -> None:
 def test_a_workload_without_writes_counts_answers() -> None:
     record = run(Test(system="ping_pong", seed=1, schedule=[kill("one", SECOND, SECOND)])).record
     assert (record.grade, record.tested.writes, record.tested.failovers) == ("valid", None, None)
-    assert " during faults, 1 restart; faults: 1 kill" in record.sentence
+    assert (record.tested.restarts, record.tested.episodes) == (1, {"kill": 1})
+    assert record.tested.phrase in record.sentence
 
 
 def operations(*calls: tuple) -> tuple:
@@ -246,7 +248,7 @@ def test_partitions_during_which_nothing_succeeded_are_no_pass() -> None:
     cuts = [Fault(family="partition", shape="isolate-fully", on="all", at=at, lasts="200ms") for at in ("1s", "2s")]
     record = run("raft", bug="reads-locally", seed=2, faults=cuts, timeout="100ms").record
     assert (record.grade, record.tested.succeeded_during_faults) == ("vacuous", 0)
-    assert "(2 partition)" in record.sentence
+    assert record.objection == ("vacuous", NO_SPLIT_BRAIN.format(families="2 partition"))
 
 
 def test_a_fault_after_the_heal_counts_as_tested() -> None:
@@ -320,7 +322,7 @@ def test_a_fault_after_the_heal_does_not_make_up_for_faults_that_turned_all_clie
     record = run("raft", seed=1, faults=faults).record
     assert record.effects[1].count
     assert record.grade == "vacuous"
-    assert record.sentence.startswith("no fault was tested (1 pause)")
+    assert record.objection == ("vacuous", UNTESTED.format(families="1 pause"))
 
 
 def test_writes_after_a_permanent_crash_are_counted_apart():
@@ -334,3 +336,4 @@ def test_the_verdict_covers_the_data_and_the_shard_master():
     strings = sum(each.key != "configuration" for each in result.history)
     assert result.verdicts[0].judged == len(result.history) > strings
     assert result.record.sentence.startswith(f"{strings} operations on 3 keys linearizable, as are ")
+    assert "shard master" in result.record.sentence

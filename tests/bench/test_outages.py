@@ -147,7 +147,7 @@ def test_an_outage_shrinks_to_a_plain_fault():
 @pytest.mark.slow
 def test_the_pattern_leaders_needs_a_service_that_tells_who_leads():
     assert failing("standby_service:seen", faults="leaders").found_by == ("linearizable",)
-    with pytest.raises(UsageError, match="`leads=`"):
+    with pytest.raises(UsageError, match="which server leads: pass `leads=`"):
         run(made("unseen", faults="leaders"))
 
 

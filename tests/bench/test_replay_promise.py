@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain import Test, run, service
+from splitbrain.reports.record import EXACT_REPLAY, SAME_SEED
 
 BUGGY = {"bug": "previous-ping", "seed": 1, "faults": "none"}
 
@@ -31,12 +32,12 @@ UNSTEADY = service("unsteady", leaking, Wrong)
 
 
 def test_a_run_that_was_repeated_with_the_same_events_is_exact(tmp_path: Path) -> None:
-    assert run(Test(system="ping_pong", **BUGGY), tmp_path).record.again == "replays it exactly"
+    assert run(Test(system="ping_pong", **BUGGY), tmp_path).record.again == EXACT_REPLAY
     assert "replays it exactly" in (tmp_path / "results.json").read_text()
 
 
 def test_a_run_that_was_not_repeated_promises_only_the_seed(tmp_path: Path) -> None:
-    assert run(Test(system="ping_pong", seed=1), tmp_path).record.again == "runs it again with the same seed"
+    assert run(Test(system="ping_pong", seed=1), tmp_path).record.again == SAME_SEED
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ def from_options(*words):
 def test_an_explicit_time_is_used_up():
     result = run("exactly_once", faults="none", time="6s")
     assert result.record.healed_at >= 6 * SECOND
-    assert "cap" not in result.record.sentence
+    assert "--operations" not in result.record.sentence
 
 
 def test_the_result_names_the_limit_that_ended_the_run():

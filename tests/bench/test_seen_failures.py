@@ -227,7 +227,8 @@ def test_beyond_the_tolerance_a_tolerated_fault_excuses_no_crash(family, delay, 
     faults, options = [Fault(family=family, at="200ms", lasts="100ms", delay=delay)], {"flaw": "never-restarts"}
     result = run(STORE, world="simulated", faults=faults, options=options, time="1s", beyond_tolerance=True)
     assert (result.grade == "crashed") == is_tolerated
-    assert any(text.startswith("ignored: ") for text in result.record.warnings) != is_tolerated
+    assert bool(result.record.ignored) != is_tolerated
+    assert set(result.record.ignored) <= set(result.record.warnings)
 
 
 def test_ctrl_c_in_a_later_checker_leaves_the_verdict_of_an_earlier_one():

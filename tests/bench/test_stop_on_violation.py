@@ -71,5 +71,6 @@ def test_one_read_does_not_show_that_a_write_is_lost() -> None:
     test = Test("erasing_services:misreading", seed=1, clients=1, requests=requests, schedule=[kill])
     whole, stopped = run(test), run(msgspec.structs.replace(test, stop_on_violation=True))
     assert whole.verdicts[0].evidence[0].anomaly == "lost write"
-    assert "stale read or lost write on key" in stopped.record.sentence
+    assert stopped.verdicts[0].evidence[0].anomaly == "stale read or lost write"
+    assert stopped.verdicts[0].evidence[0].anomaly in stopped.record.sentence
     assert "c0 read x = null" in stopped.explain()

@@ -93,7 +93,8 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
     for code, (grade, option) in enumerate((("valid", valid), ("invalid", invalid))):
         grades = ("valid", "inconclusive") if grade == "valid" else ("invalid",)  # A reading may leave only writes.
         [command] = [command for said, command in lines if said in grades and option in command]
-        assert run(shlex.split(command)) == (2 if ("inconclusive", command) in lines else code)
+        expected = (2, "vacuous") if ("inconclusive", command) in lines else (code, grade)
+        assert (run([*shlex.split(command), "--json"]), json.loads(capsys.readouterr().out)["grade"]) == expected
 
 
 @pytest.mark.parametrize(

@@ -76,8 +76,8 @@ def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path, real_data):
         (lambda: Scene(by="cut"), "choose from partition, kill, pause"),
         (lambda: walk("none", "whole"), "list of splitbrain.Scene"),
         (lambda: run(walk("none", WHOLE, servers=2)), "at least 3 servers"),
-        (lambda: run(Test("raft", world="local", plan=walk("none", WHOLE).plan)), "--mode simulated"),
-        (lambda: run(walk("none", Scene(hides=True))), "`hides`"),
+        (lambda: run(Test("raft", world="local", plan=walk("none", WHOLE).plan)), "churn requires simulated mode"),
+        (lambda: run(walk("none", Scene(hides=True))), "external programs do not support `hides`"),
     ],
 )
 def test_a_walk_without_sense_is_refused(make, message):
@@ -127,4 +127,4 @@ def test_a_size_that_the_system_does_not_take_is_given_up(flaw, name, size):
     test = walk(flaw, WHOLE, WHOLE, WHOLE, **{name: size})
     row = carry_out(Job(test=test, blames=True, effort=Effort("walk", ((name, size),))))
     assert (row.grade, row.effort.sizes, row.sites.avoided) == ("valid", (), (name,))
-    assert row.run_warnings[0].startswith("ignored: ")
+    assert row.run_warnings[0] in row.ignored

@@ -225,7 +225,7 @@ def test_moves_are_read_as_they_are_written() -> None:
     ("arguments", "code", "words"),
     [
         ("exactly_once --operations 2", 0, "2 operations completed"),
-        ("raft --timers 0", 2, "INCONCLUSIVE"),
+        ("raft --timers 0", 2, "INCONCLUSIVE  no operation completes"),
         ("raft --timers 9 --memory 100K", 2, "OUT OF MEMORY"),
         ("raft --timers 9 --for 1ns", 2, "OUT OF TIME"),
         ("raft --first king --for 1ns", 2, "'king' was not reached"),

@@ -23,6 +23,7 @@ from splitbrain.bench.worlds.assertions.files import VARIABLE
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import ContractError
 from splitbrain.reports.failure import cause
+from splitbrain.reports.record import EXACT_REPLAY
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.support.units import MILLISECOND
 
@@ -248,7 +249,7 @@ def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.C
     needless = (Request("read", "y", None, 0), Request("write", "y", 3, 0))
     result = run("journals:forgetful_go", "recorded", world="simulated", **around_a_restart("n1", *WRITES, *needless))
     assert_only_the_assertion_shows_it(result, "numbers rise", "journal.go")
-    assert result.record.again == "replays it exactly"
+    assert result.record.again == EXACT_REPLAY
     assert [each.targets for each in read_trace(result.directory).key_events if each.kind == "fault"] == [("n1",)]
     assert_shrinks_and_replays(capsys, "forgetful_go")
 

@@ -50,7 +50,8 @@ def ran(tmp_path: Path) -> RunResult:
 def test_a_program_that_ends_by_itself_is_a_crash(tmp_path: Path) -> None:
     result = ran(tmp_path)
     assert (result.record.grade, result.exit_code) == ("crashed", 1)
-    assert result.record.sentence.startswith("n0 ended by itself with code 1 at ")
+    crash = result.record.crashes[0]
+    assert (crash.node, crash.origin.error) == ("n0", "exit code 1")
     assert "out of luck" in result.record.sentence
 
 
@@ -62,6 +63,8 @@ def test_where_a_fault_excuses_it_that_is_a_note_and_it_is_started_again(
     result = ran(tmp_path)
     assert result.record.grade == "valid", result.record.sentence
     (crash,) = result.record.crashes
-    assert any(warning.startswith("ignored: after files.full, ") for warning in result.record.warnings)
+    (note,) = result.record.ignored
+    assert note in result.record.warnings
+    assert "files.full" in note
     assert crash.excuse == "files.full"
     assert sum(each.outcome == "ok" for each in result.history) > 20, "it answers again before all is healed"

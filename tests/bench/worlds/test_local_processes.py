@@ -19,6 +19,7 @@ from splitbrain.bench.worlds.processes.networks.network import missing
 from splitbrain.bench.worlds.processes.workspace import start_of
 from splitbrain.errors import ContractError
 from splitbrain.histories.store import load
+from splitbrain.reports.record import NO_PROMISE
 from splitbrain.support.units import SECOND
 from splitbrain.systems import temporary
 
@@ -141,7 +142,7 @@ def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> N
     result = run(test, tmp_path / "run")
     assert all(result.verdicts), result.record.sentence
     assert result.record.grade in ("valid", "inert", "vacuous")  # In real time, a short run may test no fault.
-    assert result.record.again == "runs the same test again"
+    assert result.record.again == NO_PROMISE
     assert sorted(path.name for path in (tmp_path / "run").iterdir()) == [
         "faults.jsonl",
         "history.jsonl",

@@ -25,6 +25,7 @@ from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.worlds.tracer import simulation
 from splitbrain.errors import ContractError, UsageError
+from splitbrain.reports.record import EXACT_REPLAY
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer
@@ -134,7 +135,8 @@ def test_a_call_that_is_not_simulated_is_named_when_a_program_does_not_start() -
 def test_a_program_that_ends_has_crashed() -> None:
     result = simulated(echoing("os._exit(3)"), servers=1)
     assert result.grade == "crashed"
-    assert "n0 ended by itself with code 3" in result.record.sentence
+    crash = result.record.crashes[0]
+    assert (crash.node, crash.origin.error) == ("n0", "exit code 3")
 
 
 @pytest.mark.slow
@@ -143,7 +145,8 @@ def test_a_program_has_crashed_although_its_child_keeps_the_output(world: str) -
     program = echoing("os._exit(3) if os.fork() else __import__('time').sleep(1000)")
     result = simulated(program, servers=1, world=world, timeout="5s")
     assert result.grade == "crashed"
-    assert "n0 ended by itself with code 3" in result.record.sentence
+    crash = result.record.crashes[0]
+    assert (crash.node, crash.origin.error) == ("n0", "exit code 3")
 
 
 @pytest.mark.slow
@@ -286,7 +289,7 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
     record, results = read_record(Path("runs/latest")), read_results(Path("runs/latest"))
     assert record is not None
     assert results is not None
-    assert record.again == "replays it exactly"
+    assert record.again == EXACT_REPLAY
     assert results.size.operations <= 10
     assert len(record.effects) <= 3
     assert record.story is not None

@@ -132,7 +132,7 @@ def test_a_probe_says_whether_the_leader_changed(team: Project) -> None:
     code, record = splitbrain(pause.format(roles["leader"], "6s"))
     assert code == 0, record.sentence
     assert record.tested.failovers >= 1
-    assert "never" not in record.sentence
+    assert "no failover was tested" not in record.sentence
 
 
 def test_an_isolated_member_gives_stale_serializable_reads(team: Project) -> None:

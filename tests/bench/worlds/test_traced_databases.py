@@ -17,6 +17,7 @@ from splitbrain.bench.cli.simulator_hint import simulator_hint
 from splitbrain.bench.driving import replay_command
 from splitbrain.bench.inquiry import rerun
 from splitbrain.bench.workloads.maelstrom import G_SET
+from splitbrain.reports.record import EXACT_REPLAY
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer
@@ -61,7 +62,7 @@ def test_a_failure_from_python_replays_on_the_command_line(
 ) -> None:
     kill = Fault(unit=0, family="kill", at=SECOND, lasts=SECOND, on="n1")
     result = simulated("forgetful", schedule=[kill], time="3s", directory=tmp_path / "run")
-    assert (result.grade, result.record.again) == ("invalid", "replays it exactly")
+    assert (result.grade, result.record.again) == ("invalid", EXACT_REPLAY)
     assert "--network" not in result.record.command
     sys.path.insert(0, str(tmp_path))  # workers look for their modules in other places now
     monkeypatch.setattr(rerun, "repeat_differences", lambda *_: pytest.fail("a replay needs no further repeat"))
@@ -95,7 +96,7 @@ def test_a_run_of_a_series_is_healed_at_its_first_violation(tmp_path: Path) -> N
     whole, early = run(test), run(in_series(test), tmp_path / "run")
     assert early.record.ended_at < 4 * SECOND < whole.record.ended_at
     assert early.verdicts[0].evidence[0].anomaly == whole.verdicts[0].evidence[0].anomaly == "lost write"
-    assert early.record.again == "replays it exactly"
+    assert early.record.again == EXACT_REPLAY
 
 
 @pytest.mark.slow
@@ -137,7 +138,8 @@ def test_messages_between_bench_and_worker_may_be_larger_than_a_socket_holds() -
 def test_a_server_that_ends_is_a_crash() -> None:
     result = simulated("mortal", time="5s")
     assert result.grade == "crashed"
-    assert "n1 ended by itself" in result.record.sentence
+    assert result.record.crashes[0].node == "n1"
+    assert result.record.crashes[0].origin.error.startswith("exit code ")
     assert "panic: no index | … | 11" in result.record.sentence  # the error, although a long trace follows it
 
 
@@ -172,7 +174,8 @@ def test_an_error_in_prepare_is_the_adapter_s(world: str) -> None:
 @pytest.mark.long
 def test_a_storm_ends_its_run_at_a_counted_moment_without_a_verdict_on_liveness() -> None:
     first, repeat = (simulated("storming", time="60s", rate=10) for _ in range(2))
-    assert (first.grade, first.record.sentence[:14], first.was_stopped) == ("unknown", "overloaded: n1", False)
+    assert (first.grade, first.record.doubts, first.was_stopped) == ("unknown", ("overloaded",), False)
+    assert "n1" in first.record.sentence
     assert len(first.history) > 0
     assert repeat.record.ended_at == first.record.ended_at
 

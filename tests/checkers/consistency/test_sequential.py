@@ -185,7 +185,7 @@ def test_what_is_not_decided_is_unknown() -> None:
     history = of(*rows, *[(process, "read", "x", None, 1 - process % 2) for process in range(5)])
     verdict = sequential(register()).check(history, Budget(configurations=2))
     assert verdict.validity is Validity.UNKNOWN
-    assert "states" in verdict.reason
+    assert "2 states" in verdict.reason
 
 
 def test_values_are_told_apart() -> None:

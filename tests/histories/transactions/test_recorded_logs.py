@@ -108,7 +108,7 @@ def test_optimistic_locking_rolls_back_a_conflict(check):
     other = statement("update t set v = 11 where id = 1 and v = 10", session=2)
     late = [statement("update t set v = 11 where id = 1 and v = 10", count=0), statement("rollback")]
     assert check([*SETUP, statement("begin"), select(10), other, *late]).startswith("VALID")
-    assert check([*SETUP, statement("begin"), select(10), *late]).startswith("INCONCLUSIVE")
+    assert json.loads(check([*SETUP, statement("begin"), select(10), *late], "--json"))["grade"] == "unknown"
 
 
 @pytest.mark.parametrize(

@@ -108,7 +108,7 @@ def test_binary_files_of_dbcop(tmp_path: Path) -> None:
     path.write_bytes(whole)
     assert judge(transactions_of(load(path))).weakest_violated == "serializable"
     path.write_bytes(whole[:-5])
-    with pytest.raises(HistoryError, match="truncated"):
+    with pytest.raises(HistoryError, match="truncated or is not a dbcop history"):
         load(path)
 
 

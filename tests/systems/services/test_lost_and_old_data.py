@@ -64,4 +64,5 @@ def test_a_service_that_promises_retries_must_answer_patient_clients():
     assert [each.timeout for each in plan_of(Test("counting_service:promising", faults="patient-clients")).faults] == [
         0
     ]
-    assert "got no response within" in record.liveness.sentence
+    assert not record.liveness.met
+    assert record.liveness.reason.startswith("pending ")

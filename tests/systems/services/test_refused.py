@@ -67,7 +67,9 @@ def test_an_exception_that_a_session_does_not_foresee_says_how_to_list_it() -> N
     odd = service("x", called_service.main, Odd)
     with simulated(odd) as asked, pytest.raises(ContractError) as error:
         asked.ask("clocks", "s1")
-    assert "Odd raised sqlite3.DatabaseError: locked; if this exception means" in str(error.value)
+    assert "Odd raised sqlite3.DatabaseError: locked; if this exception means that the outcome is unknown" in str(
+        error.value
+    )
     assert "list it in the class: unknown = (OSError, EOFError, sqlite3.DatabaseError)" in str(error.value)
 
 
