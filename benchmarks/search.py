@@ -21,15 +21,18 @@ from known_bugs import adopt_orphans, cpu_seconds
 from msgspec.structs import replace
 
 from splitbrain import RunResult, Test
+from splitbrain.bench.allowance import Allowance
 from splitbrain.bench.campaign.running.job import Job, carry_out
 from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
+from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.reports.failure import failures_of
 
 SEEDS_PER_SEARCH = 100_000
+SHRINK_SECONDS = 10
 
 
 class Run(NamedTuple):
@@ -67,12 +70,17 @@ def find(test: Test, limit: float, wanted: Collection[str], *, shrinks: bool) ->
     label, others = f"{Path(test.system).name} {test.bug or ''} from seed {test.seed}", Counter[str]()
     for result, strategy, seconds in search(test, limit):
         if failure := next((each for each in failures_of(result) if each.kind in wanted), None):
-            shrunk = f", shrunk to {len((shrink(result).result or result).history)} operations" if shrinks else ""
+            shrunk = f", shrunk to {shrunk_size(result)} operations" if shrinks else ""
             click.echo(f"{label}: {seconds:.1f} s, {failure.key} ({strategy}, seed {result.test.seed}){shrunk}")
             return True
         others.update(result.found_by)
     click.echo(f"{label}: MISSED; other failures: {dict(others)}")
     return False
+
+
+def shrunk_size(result: RunResult) -> int:
+    smallest = shrink(result, Investigation(Allowance(SHRINK_SECONDS))).result
+    return len((smallest or result).history)
 
 
 @click.group(help=__doc__)
@@ -88,7 +96,7 @@ def main() -> None:
 @click.option("--searches", default=1, help="Searches per bug.")
 @click.option("--seed", default=1, help="The first seed.")
 @click.option("--liveness", is_flag=True, help="Also count lost liveness.")
-@click.option("--shrink", "shrinks", is_flag=True, help="Shrink each failure, and print its size.")
+@click.option("--shrink", "shrinks", is_flag=True, help=f"Shrink each failure for {SHRINK_SECONDS} CPU seconds.")
 def bugs(
     systems: tuple[str, ...],
     names: tuple[str, ...],
