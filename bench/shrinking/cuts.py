@@ -166,7 +166,7 @@ def with_time_to_settle(clues: Clues) -> Proposals:
     Then it no longer matters how long an election takes, or whether the fault has blocked a client.
     """
     test = _on_time(clues)
-    last_fault = max((start for start, _ in clues.spans.values() if start < clues.end), default=clues.end)
+    last_fault = max((start for start, _ in _spans(clues, by_chance=False) if start < clues.end), default=clues.end)
     following = (each for each in clues.evidence if 0 < each.invoked - last_fault < test.timeout)
     first = min((_requested_at(clues, each) for each in following), default=test.time)
     if first < test.time:
@@ -199,7 +199,10 @@ def rerolled_cores(clues: Clues) -> Iterator[Test]:
     """
     test, random = _on_time(clues), stream(clues.run.test.seed, "shrinking", "padding")
     most = int(MOST * len(test.requests))
-    cores = [core for core in accumulate(islice(suspects(clues), GUESSES), or_) if 0 < len(core) <= most]
+    evidence, *groups = islice(suspects(clues), GUESSES)
+    if drawing := _drawing_with_evidence(clues):
+        groups.insert(0, drawing)
+    cores = [core for core in accumulate((evidence, *groups), or_) if 0 < len(core) <= most]
     for seed, core in enumerate(islice(cycle(cores), REROLLS)):
         in_flight = (_with_requests_in_flight(clues, test, cores[0], random) for _ in range(NEARBY))
         yield from (each for each in in_flight if len(each.requests) <= most)
@@ -295,13 +298,31 @@ def _with_requests_in_flight(clues: Clues, test: Test, core: set[int], random: R
     longest_lead = IN_FLIGHT * median_low(durations or [0])
     timed = sorted((each.at, place) for place, each in enumerate(test.requests) if each.at is not None)
     requests, kept = list(test.requests), set(core)
-    for started, _ in clues.spans.values():
+    for started, _ in _spans(clues, by_chance=False):
         start = started - clues.run.record.started_at
         if earlier := [place for at, place in timed if at < start < test.time and place not in kept]:
             place = random.choice(earlier[-NEARBY:])
             requests[place] = changed(requests[place], at=max(0, start - random.randint(0, longest_lead)))
             kept.add(place)
     return _with_only(clues, replace(test, requests=tuple(requests)), kept)
+
+
+def _drawing_with_evidence(clues: Clues) -> set[int]:
+    """The requests that use up a fault's random draws, and so decide which messages of the counterexample it hits."""
+    windows = [
+        (start, each.invoked)
+        for start, stop in _spans(clues, by_chance=True)
+        for each in clues.evidence
+        if start <= each.invoked <= stop
+    ]
+    operations = operations_of_requests(clues.run, clues.run.test)
+    return {place for place, each in operations.items() if any(start <= each.invoked < end for start, end in windows)}
+
+
+def _spans(clues: Clues, *, by_chance: bool) -> list[tuple[int, int]]:
+    """The starts and ends of the faults that hit a random share of the messages, or else of all other faults."""
+    partial = {each.unit for each in clues.run.test.schedule if 0 < each.rate < 1}
+    return [span for unit, span in clues.spans.items() if (unit in partial) == by_chance]
 
 
 def _active(clues: Clues) -> list[int]:

@@ -110,7 +110,7 @@ def test_a_quorum_read_without_write_back_shrinks_to_a_few_operations(
 
 
 def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
-    requests = [Request("write", "x", number, at=number * SECOND // 10) for number in range(1, 20)]
+    requests = [Request("write", "x", number, thread=0, at=number * SECOND // 10) for number in range(1, 20)]
     fault = Fault(family="pause", on="s1", at="1550ms", lasts="10ms")
     result = run(Test("raft", requests=requests, schedule=[fault], time="3s"))
     clues = changed(clues_of(result), evidence=result.history.operations[-1:])
