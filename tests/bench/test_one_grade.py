@@ -12,7 +12,7 @@ import splitbrain
 from splitbrain.bench.cli import main
 from splitbrain.bench.driving.driver import Record
 
-GRADES = "valid|invalid|crashed|unknown|vacuous|inert|interrupted"
+GRADES = "valid|invalid|crashed|inconclusive|interrupted"
 CODES = {"valid": 0, "invalid": 1, "crashed": 1}
 RUNS = [
     ("valid", {}),
@@ -40,6 +40,10 @@ FILES = [
 ]
 
 
+class Label(str):
+    """A verdict as people read it. One label stands for the three grades that decide nothing."""
+
+
 class Places:
     """Collects the grade that each place shows. A place that only passes or fails shows True or False."""
 
@@ -56,12 +60,12 @@ class Places:
             fields = [name for name in ("grade", "verdict", "grades", "verdicts") if name in document]
             self.shown |= {f"{place}: {name}": "".join(document[name]) for name in fields}
         else:
-            self.shown[place] = re.search(rf"(?m)^({GRADES.upper()})\b", printed)[1].lower()
+            self.shown[place] = Label(re.search(rf"(?m)^({GRADES.upper()})\b", printed)[1].lower())
 
     def page(self, path):
         text = Path(path).read_text()
-        self.shown[f"{path}: title"] = re.search(r"<title>(\w+)", text)[1]
-        self.shown[f"{path}: heading"] = re.search(rf">({GRADES.upper()})<", text)[1].lower()
+        self.shown[f"{path}: title"] = Label(re.search(r"<title>(\w+)", text)[1])
+        self.shown[f"{path}: heading"] = Label(re.search(rf">({GRADES.upper()})<", text)[1].lower())
 
     def junit(self, path):
         cases = ElementTree.parse(path).findall(".//testcase")
@@ -73,7 +77,7 @@ class Places:
         self.page("check.html")
         verdict = splitbrain.check(path)
         self.shown |= {"check()": verdict.grade, "bool(check())": bool(verdict)}
-        self.shown["notebook"] = re.search(rf">({GRADES.upper()})<", verdict._repr_html_())[1].lower()
+        self.shown["notebook"] = Label(re.search(rf">({GRADES.upper()})<", verdict._repr_html_())[1].lower())
 
     def kept(self, run):
         self.shown["results.json"] = json.loads((run / "results.json").read_text())["record"]["grade"]
@@ -82,7 +86,8 @@ class Places:
         self.command("explain", run, "--json")
 
     def all_show(self, grade):
-        right = {str: grade, int: CODES.get(grade, 2), bool: grade == "valid"}
+        label = "inconclusive" if grade in ("unknown", "vacuous", "inert") else grade
+        right = {str: grade, Label: label, int: CODES.get(grade, 2), bool: grade == "valid"}
         assert self.shown == {place: right[type(shown)] for place, shown in self.shown.items()}
 
 
@@ -122,8 +127,8 @@ def test_a_campaign_and_a_test_suite(places, grade, case):
     places.command("campaign", *words, "--seeds", 1, "--name", "all", *files, "--json")
     places.junit("all.xml")
     head, _, row = (line.strip("| ").split(" | ") for line in re.findall(r"(?m)^\|.*", Path("all.md").read_text()))
-    places.shown["all.md"] = head[row.index("1")]
-    places.shown["page"] = re.search(rf"\b1 ({GRADES})", Path("runs/all/index.html").read_text())[1]
+    places.shown["all.md"] = Label(head[row.index("1")])
+    places.shown["page"] = Label(re.search(rf"\b1 ({GRADES})", Path("runs/all/index.html").read_text())[1])
     places.shown["data frame"] = str(splitbrain.campaign_results("runs/all")["grade"][0])
     try:
         places.shown["verify()"] = bool(splitbrain.verify(system, **options))

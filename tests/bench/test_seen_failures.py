@@ -206,7 +206,7 @@ def test_a_kept_test_whose_site_is_gone_tries_the_present_ones(flawed, monkeypat
             verify(kept)
     else:
         verify(kept)
-        assert "no server comes to the point 'remove journal' any more" in capsys.readouterr().out
+        assert "no server reaches 'remove journal' anymore" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(("name", "finder"), [("stale backup", "linearizable"), ("sequential", "accepted-first")])

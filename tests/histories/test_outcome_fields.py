@@ -217,4 +217,4 @@ def test_a_compare_and_set_that_may_have_no_answer(tmp_path: Path, capsys: pytes
         rows = [op("write", 1, value=1), swap, op("read", 5, value=2)]
         assert judged(tmp_path, rows, "--fields", "swapped=ok") == code
     assert judged(tmp_path, rows) == 2
-    assert "It depends on what false in `ok` tells" in capsys.readouterr().out
+    assert "It depends on what false in `ok` means" in capsys.readouterr().out

@@ -63,7 +63,7 @@ def test_long_fork_is_not_serializable() -> None:
     ("f", "given"), [("swap", ("x",)), ("swap", ("x", "x")), ("multi_get", "x"), ("multi_put", ("x", "y"))]
 )
 def test_inputs_of_another_form(f: str, given: Value) -> None:
-    with pytest.raises(HistoryError, match=f"operation 0: the input of {f} is"):
+    with pytest.raises(HistoryError, match=f"operation 0: the input of {f} must be"):
         verdict((f, given, None, 0, 1), ("multi_get", ("x",), ("",), 2, 3))
 
 
