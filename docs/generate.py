@@ -42,6 +42,7 @@ IN_FULL = {
     "Declare a system": ("store", "Response", "service", "external", "Adapter", "Tolerance"),
     "Write a protocol": (
         *("System", "Deployment", "FaultModel", "Node", "ClientNode", "Context", "Storage", "Message", "Monitor"),
+        "Bug",
     ),
     "Search internals": ("Scene",),
 }

@@ -20,13 +20,22 @@ _PHRASES: Final = (
     (r"^(one|\d+% of the) answer", r"\1 response"),
 )
 
+_SIDES: Final = re.compile(r"^([^,;→()]+ \| [^,;→()]+?)(?: \([\w-]+\))?(?=;| \(|$)")
+"""The sides of a partition and its shape, as in `s1 | s2 s3 (isolate)`."""
+
 
 def displayed(detail: str) -> str:
     """The `detail` or `downgraded` text of a fault, as reports show it.
 
     >>> displayed("instead of kill, since the memory of s1 cannot be spared now")
     "instead of kill, since the system cannot survive losing s1's memory now"
+    >>> displayed("s1 | s2 vs (isolate)")
+    '{s1} / {s2, vs}'
     """
     for recorded, shown in _PHRASES:
         detail = re.sub(recorded, shown, detail)
-    return detail
+    return _SIDES.sub(_as_sets, detail)
+
+
+def _as_sets(sides: re.Match[str]) -> str:
+    return " / ".join(f"{{{', '.join(side.split())}}}" for side in sides[1].split(" | "))

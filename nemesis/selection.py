@@ -259,5 +259,5 @@ def _named(name: str) -> Sequence[str]:
         choices = f"swarm, none, or some of {', '.join(KINDS)}"
         meant = closest_fault(name, (SWARM, NONE, *KINDS, *names))
         hint = f"did you mean {meant}?" if meant else f"use {choices}"
-        raise UsageError(f"faults: there is no {name!r}; {hint} (`splitbrain list faults` has more)")
+        raise UsageError(f"faults: unknown fault type {name!r}; {hint} (see `splitbrain list faults`)")
     return found

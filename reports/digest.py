@@ -108,7 +108,7 @@ def counterexample(record: RunRecord, violation: Violation, room: int, rows: Row
         if set(violation.allowed) - {"true", "false"}:  # The result of a conditional write says little by itself.
             first = Line(_expected_and_actual(violation), "bad")
     findings = [line for line in finding_lines(record) if violation.sentence not in line.text][:1]
-    conclusions = [*findings, *place_lines(record), *conclusion_lines(story)]
+    conclusions = [*findings, *place_lines(record), *conclusion_lines(story, brief=True)]
     room -= sum(map(rows, (first, *conclusions))) + bool(story.sentences)
     least = max(FEWEST_EVENTS, sum(step.rank == ESSENTIAL for step in story.sentences))
     evidence = _shortened(evidence, violation.crux, room - min(least, len(story.sentences)), rows)

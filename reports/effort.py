@@ -42,7 +42,8 @@ class Efforts:
         runs = self.runs
         tried = f"{len(sites.tried):,} of {counted(len(sites.seen), 'crash point')}"
         stopped = f"stopped servers at {tried}" if sites.seen else "saw no file changes"
-        larger = "".join(f" ({walks:,} with {servers} servers)" for servers, walks in self.with_servers.items())
+        sizes = ", ".join(f"{walks:,} with {servers} servers" for servers, walks in sorted(self.with_servers.items()))
+        larger = f" ({sizes})" if sizes else ""
         stall_points = counted(len(sites.stalled), "location")
         churn_runs = counted(runs["walk"], "quorum churn run")
         parts: dict[RunKind, str] = {

@@ -61,7 +61,7 @@ def active(faults: Iterable[S], first: int, last: int) -> tuple[S, ...]:
 
 
 def in_words(fault: Span, clock: TimeFormat) -> str:
-    """A fault with its targets and times, as in `partition s1 | s2, s3 (0.500–2.000 s)`."""
+    """A fault with its targets and times, as in `partition {s1} / {s2, s3} (0.500–2.000 s)`."""
     what = clipped(displayed(fault.detail) or ", ".join(fault.targets), 200)
     return (
         f"{' '.join(filter(None, (plain(fault_name(fault.family)), what)))} ({clock.between(fault.start, fault.stop)})"
@@ -69,11 +69,15 @@ def in_words(fault: Span, clock: TimeFormat) -> str:
 
 
 def series_in_words(faults: Sequence[Span], clock: TimeFormat) -> str:
-    """Several faults of one family, as in `kill on s1 s3, 4 times (0.500–6.000 s)`."""
+    """Several faults of one family, as in `4 kill faults on s1, s3 (0.500–6.000 s)`."""
     stops = [each.stop for each in faults if each.stop is not None]
     times = clock.between(min(each.start for each in faults), max(stops) if len(stops) == len(faults) else None)
-    targets = clipped(" ".join(sorted({name for each in faults for name in each.targets})), 60)
-    return f"{plain(fault_name(faults[0].family))}{targets and f' on {targets}'}, {len(faults)} times ({times})"
+    family = faults[0].family
+    if family == "partition":  # Its targets are the nodes on both sides, which says nothing about the splits.
+        return f"{len(faults)} partitions ({times})"
+    targets = clipped(", ".join(sorted({name for each in faults for name in each.targets})), 60)
+    kind = plain(fault_name(family)).removesuffix(" fault")
+    return f"{len(faults)} {kind} faults{targets and f' on {targets}'} ({times})"
 
 
 def _ends(start: NemesisEvent, stop: NemesisEvent) -> bool:

@@ -47,7 +47,12 @@ def status_name(status: str) -> str:
 def shown_facts(facts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
     """The parameters of a run. They store the mode as `world`, and the mode `real` as `local`."""
     for name, value in facts:
-        yield ("mode", value.replace("local", "real", 1)) if name == "world" else (name, value)
+        if name == "world":
+            yield "mode", value.replace("local", "real", 1)
+        elif (name, value) == ("faults", "swarm"):
+            yield name, "swarm (a random subset of the fault types)"
+        else:
+            yield name, value
 
 
 def fault_name(family: str) -> str:

@@ -1,10 +1,15 @@
 """The `story` in `results.json`: a summary of the trace, from which the terminal, JUnit and JSON are printed."""
 
+from typing import Final
+
 import msgspec
 
 from .trace.rows import Row
 
 Scalar = bool | int | float | str | None
+
+POINT_OF_NO_RETURN: Final = "Point of no return"
+"""The label of a conclusion that only detailed output shows."""
 
 
 class Sentence(msgspec.Struct, frozen=True, kw_only=True):

@@ -74,7 +74,7 @@ class Store:
         return reply.output
 
     def execute(self, f: str, key: Scalar, value: Scalar, expected: Scalar) -> Scalar:
-        """Carry out an operation and give its output, past the duplicate table."""
+        """Execute an operation and return its output, without checking for duplicates."""
         match f:
             case "read":
                 return self.data.get(key)

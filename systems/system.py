@@ -134,7 +134,8 @@ class FaultModel:
         foreign: Whether the servers are external programs, which rules out message faults and internal triggers.
         tempo: A multiplier for fault durations, for systems that detect faults more slowly than the bundled ones.
         excerpt: Extracts the state that `spare`, `spare_disk` and `admin` receive instead of the node. It must return
-            plain data (scalars, tuples, msgspec structs) of its annotated type. They require it in remote mode.
+            plain data (scalars, tuples, msgspec structs) of its annotated type. In remote mode, `excerpt` is required
+            if any of those three is set.
         swarm: The fault types to inject by default. Empty means all that the model allows.
         shapes: Weights for partition shapes. Empty means the built-in weights.
         interval: The mean duration of faults and of the gaps between them, which vary from 0 to twice this value,
@@ -337,7 +338,12 @@ class NamedWorkload(Protocol):
 
 @dataclass(frozen=True)
 class Bug:
-    """A planted bug: a one-sentence description, and the published bug or common lab mistake that it is based on."""
+    """A planted bug: a deliberately broken variant of a system, listed in `System.bugs`.
+
+    Args:
+        name: The value for `--bug`, which is passed on to the system's `deploy`.
+        breaks: A one-sentence description, shown by `splitbrain list bugs`.
+    """
 
     name: str
     breaks: str

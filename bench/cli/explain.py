@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import budget_of
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
-from splitbrain.reports.names import verdict_name
+from splitbrain.reports.names import shown_facts, verdict_name
 from splitbrain.reports.record import EXACT_REPLAY, NO_PROMISE, RunRecord
 from splitbrain.reports.summary import (
     Line,
@@ -228,7 +228,7 @@ def _how_it_differs(path: Path, repeat: RunResult) -> str:
 
 def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filter | None) -> Iterator[Line]:
     yield headline((smallest or results).record)
-    yield Line(f"  {'; '.join(f'{name} {value}' for name, value in results.record.facts)}", "dim")
+    yield from (Line(f"  {name}: {value}", "dim") for name, value in shown_facts(results.record.facts))
     shown = smallest or results
     yield from (Line(""),) if shown.size == results.size else shrunk_lines(shown.size, results.size)
     if of_grade(shown.record.grade) != INVALID:

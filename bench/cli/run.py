@@ -109,7 +109,7 @@ def command(
     test = requested.test(system, draw_seed() if seed is None else seed)
     if catalogue.is_simulated_compose_file(test.system, test.world):
         _announce_services(test)
-    drawn = " (random)" if seed is None else ""
+    drawn = " (chosen at random)" if seed is None else ""
     if seeds == 1 and not until_failure and not requested.coverage and junit is None:
         result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
         return result.exit_code, lambda: result_document(result)
@@ -167,7 +167,7 @@ def run_many(job: Job, series: Series, drawn: str) -> RunResult | None:
     """Run a test with the seeds of the series, and keep the runs that do not pass. Returns `last_failure`."""
     name = series.tally.name_of(job.test.system)
     extent = f" for {duration(series.time_limit)}," if series.time_limit else f", {series.seeds}"
-    announce(f"running {name}{extent} seeds from {job.test.seed}{drawn}")
+    announce(f"running {name}{extent} seeds starting at {job.test.seed}{drawn}")
     search = None
     aftermath = Aftermath("the search", lambda: series.tally.failures)
     with reporter(name) as progress, aftermath, suppress(KeyboardInterrupt):

@@ -73,7 +73,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
 
     RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure. The minimized
     run is saved in its own directory. Ctrl-C saves the smallest run so far, and the next `shrink` continues from it. A
-    real-time run cannot be reproduced, so its history is reduced to a counterexample instead.
+    run in real or remote mode cannot be reproduced, so its history is reduced to a counterexample instead.
     """
     path = choose_run(recorded, runs_dir)
     test = recorded_here(path).test
@@ -81,7 +81,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         raise UsageError(f"{emit_test} already exists: choose a different name")
     if not kind_of_test(test).repeatable:
         if emit_test is not None:
-            raise UsageError(f"--emit-test: {shown_path(path)} ran in real time, so a test cannot reproduce it")
+            raise UsageError(f"--emit-test: {shown_path(path)} was not simulated, so a test cannot reproduce it")
         return _history(path, test, runs_dir, budget)
     with reporter(f"{catalogue.declared_name(test.system)}, seed {test.seed}") as progress:
         investigation = Investigation(progress=progress)
@@ -168,7 +168,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
         raise UsageError(f"{where.parent}: cannot be written: {error.strerror}") from None
     save(small, where)
     show([Line(line) for verdict in judged.verdicts for line in explain(verdict, history)])
-    what = f"Reduced the history from {len(history):,} to {len(small):,} operations. Real-time runs are not rerun."
+    what = f"Reduced the history from {len(history):,} to {len(small):,} operations. Only simulated runs are rerun."
     show([Line(""), Line(what, "strong", verdict=True), Line(f"History: {shown_path(where)}", "dim")])
     files = {"recorded": shown_path(path), "history": shown_path(where)}
     grade = {"grade": "invalid", "verdict": "invalid"}

@@ -32,7 +32,13 @@ COLOURS = ("FORCE_COLOR", "TTY_COMPATIBLE")
 
 ANSI = {"bold": "1", "dim": "2", "red": "31", "green": "32", "yellow": "33", "cyan": "36"}
 
-RUNNING = ("warm-up", "faults", "probes", "away", "final")
+RUNNING = {
+    "warm-up": "warming up",
+    "faults": "running the workload",
+    "probes": "checking recovery",
+    "away": "checking availability",
+    "final": "running final operations",
+}
 """The phases in which clients ask."""
 
 
@@ -137,14 +143,14 @@ class Reporter:
     def _words(self, progress: "Progress") -> str:
         if progress.phase in RUNNING:
             return (
-                f"{counted(progress.operations, 'operation')}, {progress.phase} phase, {progress.now / SECOND:.1f} s "
-                "into the run"
+                f"{counted(progress.operations, 'operation')}, {RUNNING[progress.phase]}, "
+                f"{progress.now / SECOND:.1f} s into the run"
             )
         of = f", {counted(progress.operations, 'operation')}" if progress.operations else ""
         waits = f" ({progress.waits})" if progress.waits else ""
         seconds = time.monotonic() - self._since
         phase = "checking" if progress.phase == "judging" else progress.phase
-        return f"{phase}{of}{f', for {seconds:.0f} s' if seconds >= 1 else ''}{waits}"
+        return f"{phase}{of}{f', {seconds:.0f} s elapsed' if seconds >= 1 else ''}{waits}"
 
 
 @contextmanager

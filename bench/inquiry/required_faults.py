@@ -7,6 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.story import POINT_OF_NO_RETURN
 from splitbrain.reports.trace.conclusions import with_field, with_required_faults
 from splitbrain.reports.trace.fault_fields import faults_field
 from splitbrain.reports.trace.key_events import with_keys, with_ranked_faults
@@ -40,7 +41,7 @@ def with_tried_faults(trace: Trace, effects: Sequence[Effect], trials: Trials) -
             results.append((effect, is_required))
     if spared := [effect for effect, is_required in results if is_required is False]:
         trace = with_ranked_faults(trace, [each.unit for each in spared], Key("fault", CONTEXT))
-    for result, label in ((True, "Required faults"), (None, "Required with these message delays")):
+    for result, label in ((True, "Required faults"), (None, "Contributing faults")):
         if required := [effect for effect, is_required in results if is_required is result]:
             trace = with_required_faults(trace, required, label)
     return with_field(trace, faults_field(spared, trace.origin, "Also fails without")) if spared else trace
@@ -59,7 +60,7 @@ def with_point_of_no_return(trace: Trace, trials: Trials) -> Trace:
     trace = with_keys(trace, {events[time].id: Key("point of no return", ESSENTIAL)})
     trace = with_field(
         trace,
-        Field("Point of no return", f"{milliseconds(time - trace.origin)} ms, with the same faults", events[time].id),
+        Field(POINT_OF_NO_RETURN, f"{milliseconds(time - trace.origin)} ms, with the same faults", events[time].id),
     )
     return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=events[time].id))
 

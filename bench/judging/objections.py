@@ -22,8 +22,8 @@ from .unserved_majority import unserved_majority
 from .writes import acknowledged_writes
 
 UNTESTED: Final = (
-    "no fault was tested ({families}): no operation succeeded during one, and no earlier write was read after one; "
-    "try other seeds (--seeds 20)"
+    "no fault was tested ({families}): no operation succeeded while a fault was active, and no value written before a "
+    "fault was read after it; try other seeds (--seeds 20)"
 )
 NO_SPLIT_BRAIN: Final = (
     "no operation succeeded during a fault ({families}), so the partitions could not show a split brain; "

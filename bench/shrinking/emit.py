@@ -40,6 +40,15 @@ WHY_ORIGINAL: Final = (
     "The original run, before shrinking. It depends less on the server's exact timing. To confirm a fix, also "
     "search again:"
 )
+GLOSSARY: Final = {
+    "walk": "a series of failovers. Each Scene waits for `writes` writes and `packets` packets, then takes one server "
+    "away and brings another back.",
+    "stranded": "the number of writes sent to that server once it is cut off.",
+    "unit": "the fault's ID, which seeds its random choices.",
+    "thread": "the client that sends the request (0 is c0).",
+    "planner": "the version of the fault generator, pinned for later releases.",
+}
+"""Comments on the arguments whose names do not explain them."""
 
 Part: TypeAlias = Fault | Trigger | Request | Plan | Outline | Aim | Scene | Stalls
 
@@ -63,9 +72,10 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
     # The tests stand outside of the functions, whose code pytest prints when they fail.
     is_inside = _has_paths(test)
     constants = "\n\n".join(_constant(constant, each, 4 * is_inside) for constant, each in tests.items())
+    glossary = "".join(f"{line}\n" for line in _glossary(constants))
     if is_inside:
         constants = f"# {WHY_FOLDER}\nwith chdir({_way_back(folder)}):\n{constants}"
-    head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), constants))
+    head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), glossary + constants))
     return "\n\n\n".join((head, *functions)) + "\n"
 
 
@@ -87,6 +97,12 @@ def _imports(tests: Sequence[Test]) -> list[str]:
     system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
     standard = ["from contextlib import chdir", "from pathlib import Path", ""] if _has_paths(test) else []
     return [*standard, *sorted([f"from splitbrain import {names}", *system])]
+
+
+def _glossary(code: str) -> Iterator[str]:
+    for argument, meaning in GLOSSARY.items():
+        if re.search(rf"\b{argument}=", code):
+            yield from wrap(f"{argument}: {meaning}", LINE, initial_indent="# ", subsequent_indent="#   ")
 
 
 def _constant(name: str, test: Test, indent: int) -> str:

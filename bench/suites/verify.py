@@ -129,7 +129,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
             f"code, {advice}"
         )
     elif results[1:]:
-        _note(f"it also passed in {tried}; to confirm the fix, {advice}")
+        _note(f"the test passed, and so did {tried} of its scenario; to confirm the fix, {advice}")
     return passed
 
 

@@ -459,7 +459,7 @@ def _summary(judgements: Sequence[KeyVerdict], evidence: Sequence[Evidence] | No
 def _named(evidence: Evidence) -> str:
     """The name of the anomaly, or where it is if it has no name."""
     if evidence.anomaly == UNNAMED:
-        return f"no order explains operation {evidence.culprit}"
+        return f"impossible result of operation {evidence.culprit}"
     return anomaly_name(evidence.anomaly)
 
 

@@ -1,6 +1,5 @@
 """Events for what every mode records: operations, faults, violations and crashes. The caller sets their ids."""
 
-import re
 from typing import Final
 
 from splitbrain.histories.event import NemesisEvent
@@ -66,9 +65,6 @@ def fault_text(family: str, detail: str) -> str:
     >>> fault_text("partition", "s1 | s2 vs (isolate)")
     'partition {s1} / {s2, vs}'
     """
-    if family == "partition" and " | " in detail and not re.search("[,;→]", detail):
-        sides = detail.partition(" (")[0].split(" | ")
-        detail = " / ".join(f"{{{', '.join(side.split())}}}" for side in sides)
     return f"{fault_name(family)} {displayed(detail)}".strip()
 
 

@@ -51,8 +51,8 @@ def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
     """The matching events. Then the source of those to read first, and the servers' state in a liveness failure."""
     matching = [event for event in trace.events if wanted.matches(event, trace.origin)]
     events = [event for event in matching if wanted.all or event.key is not None or event.nearby]
-    more = f"; --all adds {len(matching) - len(events):,}" if len(matching) > len(events) else ""
-    yield Line(f"{len(events):,} of {counted(trace.total, 'event')}{more}:", "strong")
+    more = f" (use --all for {len(matching) - len(events):,} more)" if len(matching) > len(events) else ""
+    yield Line(f"Showing {len(events):,} of {counted(trace.total, 'event')}{more}:", "strong")
     if wanted.all and len(trace.events) < trace.total:
         yield Line(f"The trace is complete only in {_window_times(trace)}.", "dim")
     printer = _Printer(trace, width, is_complete=wanted.all or len(events) <= FEW_EVENTS)

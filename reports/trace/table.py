@@ -7,7 +7,7 @@ from typing import Final
 
 from splitbrain.support.units import MILLISECOND
 
-from ..story import Sentence, Story
+from ..story import POINT_OF_NO_RETURN, Sentence, Story
 from ..summary import Line
 from ..words import clipped, printable
 from .rows import Row
@@ -72,12 +72,13 @@ def best_steps(story: Story, most: int | None) -> list[Sentence]:
     return [steps[index] for index in sorted(best[:most])]
 
 
-def conclusion_lines(story: Story) -> list[Line]:
+def conclusion_lines(story: Story, *, brief: bool = False) -> list[Line]:
     """The labelled conclusions. Releases up to 0.7 stored only a note."""
-    texts = [f"{label}: {value}" for label, value in story.conclusions] or [story.note]
+    shown = [(label, value) for label, value in story.conclusions if not (brief and label == POINT_OF_NO_RETURN)]
+    texts = [f"{label}: {value}" for label, value in shown] if story.conclusions else [story.note]
     return [Line(clipped(text, 1_000)) for text in texts if text]
 
 
 def story_text(story: Story, origin: int, width: int = WIDTH) -> list[str]:
     """The table and the conclusions as plain text."""
-    return [line.text for line in (*table_lines(story, origin, width), *conclusion_lines(story))]
+    return [line.text for line in (*table_lines(story, origin, width), *conclusion_lines(story, brief=True))]

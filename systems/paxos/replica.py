@@ -125,7 +125,7 @@ class PaxosReplica(Node):
         return Status.ACCEPTED if slot in self.votes else Status.EMPTY
 
     def command(self, slot: int) -> Data:
-        """What is chosen in the slot or, failing that, what this replica has voted for; None if it knows nothing."""
+        """The slot's chosen command if known, otherwise the command this replica voted for, otherwise None."""
         if slot in self.chosen:
             return self.chosen[slot]
         return self.votes[slot].value if slot in self.votes else None
@@ -139,7 +139,7 @@ class PaxosReplica(Node):
     # Leader election
 
     def on_timer_election(self, ctx: Context) -> None:
-        """Try to lead; with the same ballot as before if nobody has a higher one, so as not to disturb for nothing.
+        """Start an election. Reuse the last ballot unless a higher one exists, to avoid needless disruption.
 
         Without its disk it needs everybody, and tries only when all the others were there.
         """
@@ -178,7 +178,7 @@ class PaxosReplica(Node):
     def on_Promise(self, ctx: Context, src: str, msg: Promise) -> None:
         if not self.campaigning or msg.ballot != self.ballot:
             return
-        if msg.forgotten > self.executed:  # this one has lost its disk, or lags behind one that was started again
+        if msg.forgotten > self.executed:  # this replica lost its disk, or lags behind a restarted peer
             ctx.send(src, Fetch(self.executed + 1))
             return
         self.promises[src] = msg
@@ -189,7 +189,7 @@ class PaxosReplica(Node):
             self.promise(ctx, msg.promised)
 
     def next_ballot(self, ctx: Context) -> Ballot:
-        """The lowest ballot of this life of the replica above all that it knows of."""
+        """The lowest ballot of this incarnation that exceeds every known ballot."""
         return Ballot(self.promised.number + 1, self.me, ctx.epoch)
 
     def promise(self, ctx: Context, ballot: Ballot) -> None:
@@ -200,7 +200,7 @@ class PaxosReplica(Node):
             self.step_down(ctx)
 
     def step_down(self, ctx: Context) -> None:
-        """Lead no more, and never again in the same ballot: it would propose other commands in it."""
+        """Stop leading. The ballot is never reused, because that could propose conflicting commands."""
         if self.durable or self.leading:
             ctx.set_timer("election", self.patience(ctx))
         if self.leading:
@@ -224,12 +224,12 @@ class PaxosReplica(Node):
             self.send_accept(ctx, slot, command)
         if not self.durable:
             self.save(ctx)
-            self.clear(ctx, self.executed)  # it cannot say any more how it has voted there
+            self.clear(ctx, self.executed)  # its votes for these slots are lost
             ctx.set_timer("settled", 0)
         self.on_timer_heartbeat(ctx)
 
     def on_timer_settled(self, ctx: Context) -> None:
-        """What a replica must have on its disk that had lost it is there. Only then is the disk marked."""
+        """Mark a replaced disk as initialized, now that the recovered state is durable."""
         self.set_up(ctx)
         ctx.set_timer("ready", 0)
 
@@ -323,9 +323,9 @@ class PaxosReplica(Node):
     def on_timer_heartbeat(self, ctx: Context) -> None:
         self.heard[self.me] = ctx.now
         if sum(ctx.now - time <= ELECTION[-1] for time in self.heard.values()) < majority(self.peers):
-            self.step_down(ctx)  # too few listen: another may be luckier
+            self.step_down(ctx)  # no majority responds, so let another server lead
             return
-        settled = self.settled()  # by what it had saved at the last heartbeat: that is on the disk by now
+        settled = self.settled()  # uses the state saved at the last heartbeat, which is durable by now
         self.save(ctx)
         self.reports[self.me] = self.saved
         self.clear(ctx, settled)
@@ -335,7 +335,7 @@ class PaxosReplica(Node):
         ctx.set_timer("heartbeat", HEARTBEAT)
 
     def send_again(self, ctx: Context) -> None:
-        """Repeat the proposals that were open at the last heartbeat already, to those that have not voted."""
+        """Resend proposals still open since the last heartbeat to the replicas that have not voted."""
         for slot, learner in self.open.items():
             if slot < self.overdue:
                 for peer in self.others:
@@ -420,7 +420,7 @@ class PaxosReplica(Node):
     # The disk
 
     def load(self, ctx: Context) -> None:
-        """Remember what was on the disk. What is chosen will be told by a leader again.
+        """Load the state from disk. A leader will resend the chosen commands.
 
         Of the votes up to the saved state any may be gone: of what is written to clear them, a kill may keep any part.
         """
@@ -453,17 +453,17 @@ class PaxosReplica(Node):
         ctx.storage.sync()
 
     def save_promise(self, ctx: Context) -> None:
-        """Write down the promise."""
+        """Persist the promise."""
         ctx.storage.put("promised", self.promised)
         ctx.storage.sync()
 
     def save_vote(self, ctx: Context, slot: int, vote: Vote) -> None:
-        """Write down a vote."""
+        """Persist a vote."""
         ctx.storage.put(f"vote/{slot}", vote)
         ctx.storage.sync()
 
     def save(self, ctx: Context) -> None:
-        """Write down the state, if it is not on the disk yet."""
+        """Persist the state, if it is not on the disk yet."""
         if self.executed > self.saved:
             ctx.storage.put("snapshot", Snapshot(self.executed, self.machine.snapshot()))
             ctx.storage.sync()

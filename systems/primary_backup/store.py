@@ -26,7 +26,7 @@ class Store:
         self.replies[client] = Reply(request.operation, self.apply(request))
 
     def apply(self, request: Request) -> Scalar:
-        """Carry out the request and give its output, past the duplicate table."""
+        """Execute the request and return its output, without checking for duplicates."""
         key, value = request.key, request.value
         match request.f:
             case "read":

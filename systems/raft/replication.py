@@ -125,7 +125,7 @@ class Replication(Snapshots):
     def on_timer_heartbeat(self, ctx: Context) -> None:
         """Say that one leads, without any entries. An answer ends the wait for those that were lost, too."""
         if not self.majority([name for name in self.log.members if self.is_heard(ctx, name)]):
-            self.follow(ctx, None)  # too few listen: another may be luckier (thesis, section 6.2)
+            self.follow(ctx, None)  # no majority responds, so let another server lead (thesis, section 6.2)
             return
         for name, follower in self.followers.items():
             self.send_append(ctx, name, max(follower.next - 1, self.log.base), ())

@@ -21,7 +21,7 @@ class RaftStore(Store):
     """The store, to which a change of the members is a command without effect."""
 
     def execute(self, f: str, key: Scalar, value: Scalar, expected: Scalar) -> Scalar:
-        """Carry out an operation and give its output, past the duplicate table."""
+        """Execute an operation and return its output, without checking for duplicates."""
         if f in CHANGES:
             return REJECTED if key == REJECTED else None
         return super().execute(f, key, value, expected)

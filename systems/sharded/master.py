@@ -42,7 +42,7 @@ class ShardMaster:
         return self.replies[client][1]
 
     def execute(self, f: str, argument: Argument) -> Output:
-        """Carry out an order and give its output, past the duplicate table."""
+        """Execute a command and return its output, without checking for duplicates."""
         if f == "query":
             found = self.find(argument) if isinstance(argument, int) else None
             return None if found is None else as_data(found)

@@ -170,7 +170,7 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
         assert process.stderr is not None
         assert process.stdout is not None
         assert process.stderr.readline() == "running primary_backup, seed 1\n"
-        next(line for line in process.stderr if re.search(r"\d\d operations, faults phase, ", line))
+        next(line for line in process.stderr if re.search(r"\d\d operations, running the workload, ", line))
         process.send_signal(signal.SIGINT)
         out = process.stdout.read()
         err = process.stderr.read()
@@ -197,7 +197,7 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
         (["run", "faulty_systems:aimless"], "pass --workload module:attribute"),
         (["run", "faulty_systems:Echo"], "'Echo' in faulty_systems is a type: did you mean faulty_systems:"),
         (["run", "json:system"], "'system' in json does not exist: it must be a splitbrain.System"),
-        (["run", "ping_pong", "--faults", "meteor"], "there is no 'meteor'"),
+        (["run", "ping_pong", "--faults", "meteor"], "unknown fault type 'meteor'"),
         (["run", "maelstrom", "--bin", "./caf\udce9"], "./caf\\udce9 is not UTF-8 text"),
         (["run", "ping_pong", "--faults", "no.json"], "no.json: cannot be read"),
         (["run", "ping_pong", "--faults", HERE / "empty.json"], "empty.json: contains no faults"),
@@ -552,7 +552,7 @@ def test_a_seed_is_drawn_and_printed(capsys: pytest.CaptureFixture[str]) -> None
     splitbrain("run", "ping_pong")
     out, err = capsys.readouterr()
     seed = err.split("seed ")[1].split()[0]
-    assert "(random)" in err
+    assert "(chosen at random)" in err
     assert f"--seed {seed}\n" in out
 
 

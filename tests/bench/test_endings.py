@@ -90,7 +90,7 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
 
     with start(LONG, before) as process:
         assert process.stderr is not None
-        next(line for line in process.stderr if "operations, faults phase" in line)
+        next(line for line in process.stderr if "operations, running the workload" in line)
         process.send_signal(number)
         out, _ = process.communicate()
     assert process.returncode == 2
@@ -110,7 +110,7 @@ def test_ctrl_c_that_is_told_twice_was_pressed_once(world: str) -> None:
 
     with start([*LONG, "--world", world], before) as process:
         assert process.stderr is not None
-        next(line for line in process.stderr if "operations, faults phase" in line)
+        next(line for line in process.stderr if "operations, running the workload" in line)
         process.send_signal(signal.SIGINT)
         time.sleep(0.05)
         process.send_signal(signal.SIGINT)

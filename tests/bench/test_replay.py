@@ -10,9 +10,11 @@ def test_the_first_event_that_differs_is_named(tmp_path: Path) -> None:
     recorded, replayed = tmp_path / "recorded", tmp_path / "replayed"
     recorded.write_text("one\ntwo\nthree\n")
     replayed.write_text("one\n2\n3\n")
-    assert first_difference(recorded, replayed) == " The first is event 2:\n  recorded  two\n  replayed  2"
+    assert first_difference(recorded, replayed) == " First difference, at event 2:\n  recorded  two\n  replayed  2"
     replayed.write_text("one\ntwo\n")
-    assert first_difference(recorded, replayed) == " The first is event 3:\n  recorded  three\n  replayed  nothing"
+    assert (
+        first_difference(recorded, replayed) == " First difference, at event 3:\n  recorded  three\n  replayed  nothing"
+    )
     assert first_difference(recorded, recorded) == first_difference(recorded, tmp_path / "missing") == ""
 
 
@@ -21,6 +23,6 @@ def test_a_compressed_log_is_compared_like_another(tmp_path: Path) -> None:
     plain.write_text("one\ntwo\nthree\n")
     beside = tmp_path / "compressed.gz"
     beside.write_bytes(gzip.compress(b"one\n") + gzip.compress(b"two\n3\n"))
-    assert first_difference(plain, compressed) == " The first is event 3:\n  recorded  three\n  replayed  3"
+    assert first_difference(plain, compressed) == " First difference, at event 3:\n  recorded  three\n  replayed  3"
     beside.write_bytes(gzip.compress(b"one\ntwo\nthree\n")[:-10])
     assert first_difference(plain, compressed) == ""

@@ -222,7 +222,7 @@ def test_of_a_run_in_real_time_the_history_is_made_small(
     recorded.write_text(recorded.read_text().replace('"simulated"', '"local"'))
     assert main.run(["shrink", "mine"]) == 1
     said = capsys.readouterr().out
-    assert "Real-time runs are not rerun." in said
+    assert "Only simulated runs are rerun." in said
     small = load(tmp_path / "runs" / "shrunk" / "mine.jsonl")
     assert len(small) <= 5
     assert check(small, "kv").validity == "invalid"

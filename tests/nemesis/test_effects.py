@@ -60,9 +60,9 @@ def test_details_of_faults_of_messages() -> None:
 
 def test_sentences() -> None:
     parted = begin(Unit(fault=CUT, grudge=HALVES), 1_200_000_000)
-    assert sentence(parted) == "partition s1 | s2 s3 (halves) from 1.200 s on: no effect"
+    assert sentence(parted) == "partition {s1} / {s2, s3} from 1.200 s on: no effect"
     parted.count, parted.stopped = 34, 1_900_000_000
-    assert sentence(parted) == "partition s1 | s2 s3 (halves) from 1.200 s to 1.900 s: 34 messages dropped"
+    assert sentence(parted) == "partition {s1} / {s2, s3} from 1.200 s to 1.900 s: 34 messages dropped"
     killed = begin(
         Unit(fault=KILL, nodes=("s1",), downgraded="no more, since only 1 of the 3 servers may be down at once"), 0
     )

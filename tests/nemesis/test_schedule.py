@@ -255,9 +255,9 @@ def test_a_prefix_names_all_its_families() -> None:
 @pytest.mark.parametrize(
     ("faults", "complaint"),
     [
-        ("kil", "there is no 'kil'; did you mean kill"),
-        ("kill,,pause", "there is no ''"),
-        ("", "there is no ''"),
+        ("kil", "unknown fault type 'kil'; did you mean kill"),
+        ("kill,,pause", "unknown fault type ''"),
+        ("", "unknown fault type ''"),
         ("swarm,kill", "kill is beyond the system's fault model"),
         ("kill", "kill is beyond the system's fault model, which allows partition, "),
     ],

@@ -85,7 +85,7 @@ def test_the_words_are_there_without_scripts() -> None:
         "x is not linearizable",
         "primary_backup",
         "process 2 read x = 4 at 0.050 s, although the write of 7 by process 1 had been acknowledged at 0.030 s",
-        "Active faults: partition s1 | s2 (0.020–0.060 s).",
+        "Active faults: partition {s1} / {s2} (0.020–0.060 s).",
         "splitbrain replay runs/7",
         "s1 and s2 are primaries",
         "3 operations were not answered in time",
@@ -201,7 +201,7 @@ def test_a_history_from_elsewhere() -> None:
     history = build(STEPS, nemesis=NEMESIS)
     text = render_check("history.jsonl", history, [judge(history, "stale read", [0, 1, 2])], ("invalid", "stale"))
     assert "history.jsonl" in text
-    assert "s1 | s2" in text
+    assert "{s1} / {s2}" in text
     assert "<title>inconclusive" in render_check("h", build([]), [], ("vacuous", "it is empty"))
 
 

@@ -123,7 +123,7 @@ def test_each_result_of_the_reruns_has_its_own_label():
     effects = [Effect(unit=unit, family="partition", started=unit) for unit in results]
     trials = SimpleNamespace(takes=lambda effect: results[effect.unit])
     trace = with_tried_faults(Trace(format=1, nodes=(), events=events, total=3), effects, trials)
-    assert labels(trace) == ["Required faults", "Required with these message delays", "Also fails without"]
+    assert labels(trace) == ["Required faults", "Contributing faults", "Also fails without"]
     assert trace.conclusions.required_faults == tuple(event.fault for event in selected(trace, IMPORTANT)) == (0, 1)
 
 

@@ -118,7 +118,7 @@ def test_anomalies_are_named_and_shown(anomaly: str) -> None:
     verdict = check(model, history(*rows))
     (evidence,) = verdict.evidence
     assert verdict.validity is Validity.INVALID
-    named = f"no order explains operation {culprit}" if anomaly == "not linearizable" else anomaly
+    named = f"impossible result of operation {culprit}" if anomaly == "not linearizable" else anomaly
     assert verdict.reason == f'not linearizable: {anomaly_name(named)} on key "x"'
     assert evidence.anomaly == anomaly
     assert [operation.index for operation in evidence.operations] == shown
