@@ -56,8 +56,8 @@ class JudgedRun:
 
 def reduction(small: Size, recorded: Size) -> str:
     """Compares the sizes of two runs: `4 of 118 operations and 1 of 21 faults`, and the servers if there are fewer."""
-    operations = f"{small.operations:,} of {counted(recorded.operations, 'operation')}"
-    faults = f"{small.faults:,} of {counted(recorded.faults, 'fault')}"
+    operations = _share(small.operations, recorded.operations, "operation")
+    faults = _share(small.faults, recorded.faults, "fault")
     if small.servers == recorded.servers:
         return f"{operations} and {faults}"
     return f"{operations}, {faults} and {small.servers} of {counted(recorded.servers, 'server')}"
@@ -66,3 +66,8 @@ def reduction(small: Size, recorded: Size) -> str:
 def shrinkage(small: Size, recorded: Size) -> str:
     """The same as the start of a sentence: `Shrunk to 4 of 118 operations and 1 of 21 faults`."""
     return f"Shrunk to {reduction(small, recorded)}"
+
+
+def _share(now: int, before: int, noun: str) -> str:
+    """A count can grow while another shrinks: with fewer faults, clients complete more operations."""
+    return f"{now:,} of {counted(before, noun)}" if now <= before else f"{counted(now, noun)} (originally {before:,})"

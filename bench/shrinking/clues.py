@@ -18,6 +18,7 @@ from splitbrain.systems.database import READS
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..run import RunResult
+from .recorded import chosen
 
 
 @dataclass(frozen=True)
@@ -105,11 +106,16 @@ def with_later_value(failed: RunResult, trial: RunResult | None) -> Iterator[Tes
 
     In the whole run, clients went on and overwrote the key (checkers/models/stale_or_lost.py).
     """
-    if trial is None or not trial.test.requests:
+    if trial is None or not (trial.test.requests or trial.plan.walk):
         return
-    wanted, proof, requests = _proof(failure_of(failed)), _proof(failure_of(trial)), trial.test.requests
+    wanted, proof = _proof(failure_of(failed)), _proof(failure_of(trial))
     if wanted is None or proof is None or (wanted.anomaly, proof.anomaly) != (STALE, LOST):
         return
+    test = trial.test
+    if trial.plan.walk:  # A walk makes its own requests, so they must be fixed before any can be added.
+        clues = clues_of(trial)
+        test = max(chosen(trial), key=lambda each: has_evidence(clues, each))
+    requests = test.requests
     used = {each.input for each in requests}
     of_key = [each for each in failed.history.operations if each.key == proof.key]
     write = next((each for each in of_key if each.f in ("write", "put") and each.input not in used), None)
@@ -117,7 +123,7 @@ def with_later_value(failed: RunResult, trial: RunResult | None) -> Iterator[Tes
     if write is not None and read is not None:
         last_reader = next((each.thread for each in requests if each.at is None and each.key == proof.key), 0)
         later = (Request(each.f, each.key, each.input, last_reader) for each in (write, read))
-        yield replace(trial.test, requests=(*requests, *later))
+        yield replace(test, requests=(*requests, *later))
 
 
 def operations_of_requests(result: RunResult, test: Test) -> dict[int, Operation]:

@@ -23,13 +23,15 @@ Scenes = tuple[Scene, ...]
 
 SHORT_WALK: Final = max(tuning.BLAMED_TAILS) + 1
 """So many scenes can be tried one by one."""
+REACH: Final = 4
+"""A window has so many scenes before its middle, and as many after it."""
 
 
 def scenes_played(result: RunResult) -> int:
     """The number of scenes that had ended when the walk failed, or ended. Each sends one server away."""
     failure = failure_of(result)
     end = result.record.ended_at if failure is None else failure.time
-    return sum(fault.lasts == UNTIL_UNDONE and fault.begins <= end for fault in result.timing.chosen)
+    return _scenes_until(result, end)
 
 
 def shorter_walks(result: RunResult) -> Iterator[Test]:
@@ -42,6 +44,19 @@ def shorter_walks(result: RunResult) -> Iterator[Test]:
 def walk_tails(result: RunResult) -> Iterator[Test]:
     """Tests with only the last scenes before the failure, the shortest first."""
     return (_with_scenes(result, tail) for tail in _tails(result))
+
+
+def walk_windows(result: RunResult) -> Iterator[Test]:
+    """Tests with a few consecutive scenes of a long walk, starting with those around the counterexample's operations.
+
+    A write may be lost many scenes before a read shows it, and then no tail reproduces the failure.
+    """
+    walk, failure = result.plan.walk, failure_of(result)
+    if len(walk) <= SHORT_WALK or failure is None:
+        return
+    suspects = [_scenes_until(result, each.completed or each.invoked) for each in failure.operations]
+    for middle in (*suspects, *range(scenes_played(result), 0, -REACH)):
+        yield _with_scenes(result, _startable(walk[max(0, middle - REACH) : middle + REACH]))
 
 
 def light_tails(result: RunResult) -> Iterator[Test]:
@@ -78,9 +93,13 @@ _SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
 )
 
 
+def _scenes_until(result: RunResult, time: int) -> int:
+    return sum(fault.lasts == UNTIL_UNDONE and fault.begins <= time for fault in result.timing.chosen)
+
+
 def _tails(result: RunResult) -> Iterator[Scenes]:
     played = result.plan.walk[: max(1, scenes_played(result))]
-    for length in (*tuning.BLAMED_TAILS, len(played)):
+    for length in (*tuning.BLAMED_TAILS, len(played)) if played else ():
         if len(tail := _startable(played[-length:])) < len(result.plan.walk):
             yield tail
 

@@ -15,7 +15,7 @@ from . import cuts
 from .clues import Clues, clues_of, has_evidence
 from .excerpts import early_excerpt, last_scene, late_excerpt, requests_at_once, requests_before_fault
 from .recorded import chosen
-from .scenes import fewer_walk_scenes, light_tails, plainer_scenes, shorter_walks, walk_tails
+from .scenes import fewer_walk_scenes, light_tails, plainer_scenes, shorter_walks, walk_tails, walk_windows
 from .steps import FINE, SMALL, Proposals, Reduction
 from .stretches import beginnings_with_end, with_short_waits
 from .trials import Trials
@@ -81,9 +81,12 @@ def _smaller_walk(trials: Trials, seeds: int) -> None:
     if not trials.smallest.plan.walk:
         return
     budget = trials.events_left
-    trials.first(walk_tails(trials.smallest), seeds)
+    for count in (0, min(FEW_SEEDS, seeds), seeds):
+        trials.first(walk_tails(trials.smallest), count)
+        trials.first(walk_windows(trials.smallest), count)
     for step in (plainer_scenes, fewer_walk_scenes):
-        trials.take(partial(step, trials.smallest), min(FEW_SEEDS, seeds))
+        if trials.smallest.plan.walk:  # `Trials.first` may have turned it into fixed requests.
+            trials.take(partial(step, trials.smallest), min(FEW_SEEDS, seeds))
     trials.events_left = budget
 
 

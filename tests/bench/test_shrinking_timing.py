@@ -3,8 +3,10 @@
 import shutil
 from collections.abc import Callable
 from dataclasses import replace as changed
-from itertools import islice
+from itertools import islice, pairwise
 from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -16,6 +18,7 @@ from splitbrain.bench.shrinking.checkpoint import Checkpoint
 from splitbrain.bench.shrinking.clues import clues_of, suspects
 from splitbrain.bench.shrinking.cuts import PATIENCE, fewer_requests, fewer_requests_until_stuck, rerolled_cores
 from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.bench.shrinking.scenes import SHORT_WALK, walk_windows
 from splitbrain.bench.shrinking.schedule import schedule
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.bench.shrinking.stretches import with_pause
@@ -116,3 +119,14 @@ def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
     clues = changed(clues_of(result), evidence=result.history.operations[-1:])
     leads = {fault.at - each.at for test in rerolled_cores(clues) for each in test.requests}
     assert sum(0 <= lead < SECOND // 25 for lead in leads) > 20
+
+
+@pytest.mark.slow
+def test_windows_cover_every_scene_before_the_failure() -> None:
+    scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
+    walk = run(Test("raft", plan=Plan([], Outline("30s"), walk=scenes), seed=1))
+    late_crash = SimpleNamespace(time=walk.record.ended_at, operations=())
+    with patch("splitbrain.bench.shrinking.scenes.failure_of", return_value=late_crash):
+        windows = [test.plan.walk for test in walk_windows(walk)]
+    assert max(map(len, windows)) <= SHORT_WALK
+    assert {pair for window in windows for pair in pairwise(window)} == set(pairwise(scenes))
