@@ -13,6 +13,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from . import objects
 from .anomaly_context import MOST_OBSERVERS, Case
+from .cas_chains import skipped_write
 from .implied_values import WRITERS, can_be_composed, given, installs, left, refused, shown
 from .words import answer, either, name, noun, request, show
 
@@ -151,6 +152,16 @@ def _lost_append(case: Case) -> Iterator[str]:
                 )
 
 
+def _skipped_by_chain(case: Case) -> Iterator[str]:
+    culprit = case.culprit
+    if culprit is not None and (found := skipped_write(culprit, case.operations, case.scope)):
+        start, write = found
+        yield (
+            f"{_did(case, culprit)}, although {_whose(write, culprit)} had been acknowledged{_at(case, write)}; "
+            f"the replaced value derives from the older {noun(start, 40)}"
+        )
+
+
 def _swapped_twice(case: Case) -> Iterator[str]:
     winners = [o for o in case.operations if o.f == "cas" and not refused(o) and o.outcome == "ok"][-MOST_OBSERVERS:]
     for position, first in enumerate(winners):
@@ -220,6 +231,8 @@ def _total(operation: Operation) -> int | None:
 
 def _generic(case: Case) -> str:
     many = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
+    if case.culprit is not None and case.culprit.f == "cas" and case.answers == ("false",):
+        return f"{_did(case, case.culprit)}, but the compare-and-set should have returned false"
     if case.culprit is not None and case.answers:
         return f"{_did(case, case.culprit)}; expected {either(case.answers)}"
     if case.culprit is not None and case.constraints == 1:
@@ -231,7 +244,7 @@ def _generic(case: Case) -> str:
 
 Finder = Callable[[Case], Iterator[str]]
 
-ANY: Final[tuple[Finder, ...]] = (_overwritten, _seen_replaced, _lost_append, _appended_twice)
+ANY: Final[tuple[Finder, ...]] = (_overwritten, _seen_replaced, _lost_append, _appended_twice, _skipped_by_chain)
 """Tried for every anomaly, once the sentences of its own kind do not hold. Those about values that nobody wrote are
 not among them: only the checker knows the initial value."""
 

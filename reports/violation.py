@@ -12,6 +12,7 @@ from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
+from .cas_chains import skipped_write
 from .clients import client_names
 from .explain import explanations
 from .failure import Failure, Graded, failure_of, first_sign
@@ -161,6 +162,8 @@ def _wrong_answer(
     others = [each for each in evidence.operations if each.index not in unneeded and each.return_ is not None]
     earlier = [each for each in others if culprit is not None and each.precedes(culprit)] or others
     earlier = [each for each in earlier if _value_after(each) in evidence.answers] or earlier
+    if culprit is not None and (chain := skipped_write(culprit, others, evidence.operations)):
+        earlier = [chain[1]]
     response = None if culprit is None else answer(culprit, 200)
     return Violation(
         kind=kind,

@@ -60,8 +60,11 @@ class Kind(click.Choice):  # type: ignore[type-arg]  # It is not generic in clic
 
     def convert(self, value: str, param: click.Parameter | None, ctx: click.Context | None) -> str:
         if value not in KINDS:
-            meant = f"options {value}" if catalogue.bundled(value) else closest(value, KINDS, LISTS)
-            hint = f" Did you mean `splitbrain list {meant}`?" if meant else ""
+            if catalogue.bundled(value):
+                hint = f" Did you mean `splitbrain list bugs {value}` or `splitbrain list options {value}`?"
+            else:
+                meant = closest(value, KINDS, LISTS)
+                hint = f" Did you mean `splitbrain list {meant}`?" if meant else ""
             self.fail(f"{value!r} is not one of {', '.join(KINDS)}.{hint}", param, ctx)
         return value
 

@@ -126,8 +126,8 @@ def command(
         if aftermath.notes:
             show([*row_lines(replace(series.failure, warnings=aftermath.notes))])
     with PRESSES.held():
-        show([last_line(series.tally, series.seconds)])
         interrupted = series.failure is None and not series.is_complete
+        show([last_line(series.tally, series.seconds, interrupted=interrupted)])
         stored = junit is None or written(junit, partial(_junit, test.system, series.tally, interrupted))
     code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
     return code, lambda: {"kind": "series", **tally_document(series.tally, _place_of), "failure": failure}

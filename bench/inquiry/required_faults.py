@@ -13,6 +13,7 @@ from splitbrain.reports.trace.fault_fields import faults_field
 from splitbrain.reports.trace.key_events import with_keys, with_ranked_faults
 from splitbrain.reports.trace.schema import CONTEXT, ESSENTIAL, IMPORTANT, Event, Field, Key, Trace
 from splitbrain.reports.trace.table import milliseconds
+from splitbrain.reports.words import counted
 
 from .trials import Trials
 
@@ -44,7 +45,13 @@ def with_tried_faults(trace: Trace, effects: Sequence[Effect], trials: Trials) -
     for result, label in ((True, "Required faults"), (None, "Contributing faults")):
         if required := [effect for effect, is_required in results if is_required is result]:
             trace = with_required_faults(trace, required, label)
-    return with_field(trace, faults_field(spared, trace.origin, "Also fails without")) if spared else trace
+    if spared:
+        trace = with_field(trace, faults_field(spared, trace.origin, "Also fails without"))
+    end = max((event.time for event in _best(trace)), default=0)
+    untested = sum(each.started is not None and each.started <= end for each in effects) - len(results)
+    if results and untested > 0:
+        trace = with_field(trace, Field("Possibly required", f"{counted(untested, 'other fault')} (not checked)"))
+    return trace
 
 
 def with_point_of_no_return(trace: Trace, trials: Trials) -> Trace:

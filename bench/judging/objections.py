@@ -21,13 +21,15 @@ from .measurement import Measurement, span_of
 from .unserved_majority import unserved_majority
 from .writes import acknowledged_writes
 
+TRY_OTHER_SEEDS: Final = "; try other seeds (--seeds 20)"
+"""Advice for a single run, which is left out where many seeds are run."""
 UNTESTED: Final = (
     "no fault was tested ({families}): no operation succeeded while a fault was active, and no value written before a "
-    "fault was read after it; try other seeds (--seeds 20)"
+    "fault was read after it" + TRY_OTHER_SEEDS
 )
 NO_SPLIT_BRAIN: Final = (
-    "no operation succeeded during a fault ({families}), so the partitions could not show a split brain; "
-    "try other seeds (--seeds 20)"
+    "no operation succeeded during a fault ({families}), so the partitions could not show a split brain"
+    + TRY_OTHER_SEEDS
 )
 NO_STALL: Final = "no thread was suspended: the servers are single-threaded, or no thread reached a planned location"
 SOME_WORK: Final = 5

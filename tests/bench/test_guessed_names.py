@@ -41,6 +41,7 @@ def cli(tmp_path, monkeypatch, capsys):
         ("minimize", "`splitbrain shrink`"),
         ("campain", "`splitbrain campaign`"),
         ("raft", "`splitbrain run raft`"),
+        ("list paxos", "`splitbrain list bugs paxos` or `splitbrain list options paxos`"),
         ("list nemeses", "`splitbrain list faults`"),
         ("run --bin node", "`maelstrom`"),
         ("run raft --nemesis=partition", "--faults?"),

@@ -39,6 +39,22 @@ def test_a_write_that_may_have_come_later_is_not_denied() -> None:
     )
 
 
+def test_a_write_that_a_chain_of_compare_and_sets_skipped_is_named() -> None:
+    steps: list[Step] = [
+        (3, "write", 2, None, "ok", 100, 200),
+        (1, "write", 3, None, "ok", 300, 500),
+        (2, "cas", (2, 4), True, "ok", 400, 600),
+        (2, "cas", (4, 5), True, "ok", 700, 800),
+    ]
+    assert headline(steps, "not linearizable") == (
+        "process 2 replaced x = 4 with 5 at 0.800 s, although the write of 3 by process 1 had been acknowledged at "
+        "0.500 s; the replaced value derives from the older write of 2"
+    )
+    for value in (2, 4):
+        other_source: Step = (4, "write", value, None, "info", 750, None)
+        assert "derives" not in headline([*steps, other_source], "not linearizable", [0, 1, 2, 3])
+
+
 def test_a_refused_write_is_not_forgotten() -> None:
     steps: list[Step] = [
         (1, "write", 4, None, "ok", 100, 200),

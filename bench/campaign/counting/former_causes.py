@@ -23,6 +23,10 @@ VERDICTS_IN_0_7: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
             "too few operations succeeded under faults",
             "hardly anything succeeded under faults: … of … operations, in … of … equal slices of that time",
         ),
+        (
+            "succeeded while a fault was active, .*",
+            "succeeded during one, and no earlier write was read after one; try other seeds",
+        ),
         ("the server logs", "the logs of the servers"),
         ("set `liveness`", "state `liveness`"),
         ("served no client", "served nobody"),

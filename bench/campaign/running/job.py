@@ -31,6 +31,7 @@ from ...definition.test import Test
 from ...driving.plan_kind import strategy_name
 from ...driving.replay_command import command, replay_command
 from ...investigation import Investigation
+from ...judging.objections import TRY_OTHER_SEEDS
 from ...run import Progress, Recording, RunResult, run, store
 from ...worlds.choice import kind_of_test
 from .row import ERROR, NOT_STARTED, Arcs, Repeat, Row
@@ -265,7 +266,7 @@ def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
     record = result.record
     passed, sign = record.grade == "valid", first_sign(result)
     return replace(
-        without_result(job, record.grade, record.sentence),
+        without_result(job, record.grade, record.sentence.replace(TRY_OTHER_SEEDS, "")),
         options=result.test.options,
         servers=result.test.servers,
         seed=result.test.seed,

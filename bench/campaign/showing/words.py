@@ -129,10 +129,12 @@ def digest(triage: Triage) -> Iterator[Line]:
     yield from (Line(""),) if listed_causes(triage) or triage.absent else ()
 
 
-def last_line(tally: Tally, seconds: float) -> Line:
+def last_line(tally: Tally, seconds: float, *, interrupted: bool) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
-    tone: Tone = "bad" if tally.failures else "good" if tally.count and not any(tally.codes) else "unsure"
-    return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}", tone, verdict=True)
+    has_passed = tally.count and not any(tally.codes) and not interrupted
+    tone: Tone = "bad" if tally.failures else "good" if has_passed else "unsure"
+    ending = "; interrupted" if interrupted else ""
+    return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}{ending}", tone, verdict=True)
 
 
 def verdict_line(triage: Triage, spent: str) -> Line:

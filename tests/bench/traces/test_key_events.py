@@ -127,6 +127,15 @@ def test_each_result_of_the_reruns_has_its_own_label():
     assert trace.conclusions.required_faults == tuple(event.fault for event in selected(trace, IMPORTANT)) == (0, 1)
 
 
+def test_a_partial_list_of_required_faults_counts_the_other_faults_before_the_failure():
+    events = (Event(id=0, time=2, kind="fault", fault=2, key=Key("fault", IMPORTANT)),)
+    effects = [Effect(unit=unit, family="partition", started=unit) for unit in range(4)]
+    trials = SimpleNamespace(takes=lambda _: True)
+    trace = with_tried_faults(Trace(format=1, nodes=(), events=events, total=1), effects, trials)
+    assert labels(trace) == ["Required faults", "Possibly required"]
+    assert trace.conclusions.fields[1].value.startswith("2 other faults")
+
+
 def test_a_verdict_that_names_no_operation_blames_no_event(tmp_path, monkeypatch):
     (checker,) = workload("ping").checkers
     monkeypatch.setattr(type(checker), "check", lambda *_: Verdict(checker.name, Validity.INVALID, "too few pongs"))
