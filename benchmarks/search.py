@@ -80,7 +80,7 @@ def find(test: Test, limit: float, wanted: Collection[str], *, shrinks: bool) ->
 
 def shrunk_size(result: RunResult) -> int:
     smallest = shrink(result, Investigation(Allowance(SHRINK_SECONDS))).result
-    return len((smallest or result).history)
+    return len((result if smallest is None else smallest).history)
 
 
 @click.group(help=__doc__)
