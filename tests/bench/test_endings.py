@@ -243,6 +243,7 @@ def test_an_interrupted_series_counts_what_it_found() -> None:
         out, _ = process.communicate()
     assert process.returncode == 1
     assert " failed" in out.splitlines()[-1]
+    assert out.splitlines()[-1].endswith("interrupted")
 
 
 @pytest.mark.slow

@@ -133,7 +133,7 @@ def last_line(tally: Tally, seconds: float, *, interrupted: bool) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
     has_passed = tally.count and not any(tally.codes) and not interrupted
     tone: Tone = "bad" if tally.failures else "good" if has_passed else "unsure"
-    ending = "; interrupted" if interrupted else ""
+    ending = "; the search was interrupted" if interrupted else ""
     return Line(f"{tally.outcome} in {time_spent(seconds, 0.0)}{ending}", tone, verdict=True)
 
 
