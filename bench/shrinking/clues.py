@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
-from splitbrain.reports.failure import LOST, STALE, Failure, FailureKind, failure_of
+from splitbrain.reports.failure import LOST, STALE, UNDECIDED, Failure, FailureKind, failure_of
 from splitbrain.reports.named_values import atoms, named_by
 from splitbrain.reports.record import Finding
 from splitbrain.systems.database import READS
@@ -109,12 +109,13 @@ def with_later_value(failed: RunResult, trial: RunResult | None) -> Iterator[Tes
     if trial is None or not (trial.test.requests or trial.plan.walk):
         return
     wanted, proof = _proof(failure_of(failed)), _proof(failure_of(trial))
-    if wanted is None or proof is None or (wanted.anomaly, proof.anomaly) != (STALE, LOST):
+    misnamed = (LOST, UNDECIDED) if trial.plan.walk else (LOST,)  # A walk may stop at its violation.
+    if wanted is None or proof is None or wanted.anomaly != STALE or proof.anomaly not in misnamed:
         return
     test = trial.test
     if trial.plan.walk:  # A walk makes its own requests, so they must be fixed before any can be added.
         clues = clues_of(trial)
-        test = max(chosen(trial), key=lambda each: has_evidence(clues, each))
+        test = replace(max(chosen(trial), key=lambda each: has_evidence(clues, each)), stop_on_violation=False)
     requests = test.requests
     used = {each.input for each in requests}
     of_key = [each for each in failed.history.operations if each.key == proof.key]
