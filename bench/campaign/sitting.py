@@ -12,6 +12,7 @@ from msgspec import UNSET
 from msgspec.structs import asdict, replace
 
 from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.names import anomaly_name
 from splitbrain.reports.origin import Origin
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import counted, printable
@@ -216,7 +217,8 @@ class Sitting:
             elif failure not in self._foretold:
                 self._foretold.add(failure)
                 name = self._tally.name_of(row.system)
-                self._screen.show([Line(f"note: a rerun of an example of {name} failed with {row.name}{doubt}")])
+                found = f"{anomaly_name(row.name)}{doubt}"
+                self._screen.show([Line(f"note: a modified rerun of a {name} failure found another one: {found}")])
 
     def _count_others(self, rows: Iterable[Repeat]) -> None:
         for row in rows:

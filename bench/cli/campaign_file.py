@@ -101,8 +101,6 @@ def _current(table: Mapping[str, Any]) -> dict[str, Any]:
 
 def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[Job]:
     """Every combination of the values."""
-    if SYSTEM not in table:
-        raise UsageError(f'missing key {SYSTEM}: add {SYSTEM} = "raft", or a list of systems')
     for name in table:
         if name not in OWN and name not in _OPTIONS:
             if _is_command_line_option(name):
@@ -110,6 +108,8 @@ def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[
             close = get_close_matches(name, (*OWN, *_OPTIONS), 1)
             hint = f": did you mean {close[0]}?" if close else ": the keys are the options of `splitbrain run`"
             raise UsageError(f"unknown key {name!r}{hint}")
+    if SYSTEM not in table:
+        raise UsageError(f'missing key {SYSTEM}: add {SYSTEM} = "raft", or a list of systems')
     for name, value in table.items():
         if value == [] and name != KNOWN:
             raise UsageError(f"{name} is an empty list: add a value, or remove the key")

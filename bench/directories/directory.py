@@ -51,7 +51,7 @@ from ..definition.dates import SEEDED
 from ..definition.test import Test, as_data, run_id
 from ..worlds.provenance import Provenance
 from .kept_runs import decoded
-from .names import COST, FAULTS, PLAN, SERVERS, TEST
+from .names import CAMPAIGN, COST, FAULTS, PLAN, SERVERS, TEST
 from .names import HISTORY as HISTORY
 from .names import REPORT as REPORT
 from .names import RESULTS as RESULTS
@@ -375,6 +375,8 @@ def find_run(name: str, runs: Path) -> Path:
     found = _run_with_prefix(prefix, runs)
     if found is not None and os.path.isfile(found / subdirectory / TEST):
         return found / subdirectory
+    if os.path.isfile(Path(name) / CAMPAIGN):
+        raise RunDirectoryError(f"{name} is a campaign: pass one of its runs (see `splitbrain list runs`)")
     raise RunDirectoryError(f"{name}: no such run: pass a run directory, or the id of a run in {runs}")
 
 

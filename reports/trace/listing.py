@@ -53,6 +53,8 @@ def listing(trace: Trace, wanted: Filter, width: int) -> Iterator[Line]:
     events = [event for event in matching if wanted.all or event.key is not None or event.nearby]
     more = f" (use --all for {len(matching) - len(events):,} more)" if len(matching) > len(events) else ""
     yield Line(f"Showing {len(events):,} of {counted(trace.total, 'event')}{more}:", "strong")
+    if not matching and (wanted.since or wanted.until):
+        yield Line("Times without a unit are seconds. For the times in the table, add ms, as in --since 120ms.", "dim")
     if wanted.all and len(trace.events) < trace.total:
         yield Line(f"The trace is complete only in {_window_times(trace)}.", "dim")
     printer = _Printer(trace, width, is_complete=wanted.all or len(events) <= FEW_EVENTS)

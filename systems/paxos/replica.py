@@ -277,7 +277,7 @@ class PaxosReplica(Node):
             self.choose(ctx, msg.slot)
 
     def on_timer_alone(self, ctx: Context) -> None:
-        """A group of one: its own vote, now on the disk, decides."""
+        """A single replica commits once its own vote is durable."""
         for slot in list(self.open):
             self.choose(ctx, slot)
 
@@ -309,7 +309,7 @@ class PaxosReplica(Node):
         self.execute(ctx)
 
     def execute(self, ctx: Context) -> None:
-        """Apply what is chosen, in the order of the slots, up to the first that is not."""
+        """Apply chosen commands in slot order, up to the first gap."""
         while (slot := self.executed + 1) in self.chosen:
             command = self.chosen[slot]
             self.executed = slot

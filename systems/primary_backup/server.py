@@ -125,7 +125,7 @@ class Server(Node):
         return any(held.client == client and held.request.operation == operation for held in self.held.values())
 
     def replicate(self, ctx: Context, client: str, request: Request) -> None:
-        """Have the backup follow the request that was just carried out, or answer if there is no backup."""
+        """Forward the executed request to the backup, or respond if there is none."""
         if self.view.backup is None:
             self.answer(ctx, client, request.operation)
         else:

@@ -230,7 +230,7 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
             Bug(
                 "serves-on",
                 "The old owner keeps serving a shard after the handoff, so two groups own it (UW dslabs, lab 4: "
-                "shards really move).",
+                "shard movement test).",
             ),
         ),
         (

@@ -33,7 +33,7 @@ class Configuration(Message):
     groups: tuple[tuple[str, tuple[str, ...]], ...]
 
     def servers(self, group: str) -> tuple[str, ...]:
-        """The servers of a group, none if it is no member."""
+        """The servers of a group; empty for an unknown group."""
         return dict(self.groups).get(group, ())
 
     def shards(self, group: str) -> frozenset[int]:

@@ -92,7 +92,7 @@ class GroupServer(Node):
         ctx.set_timer("tick", TICK)
 
     def advance(self, ctx: Context) -> None:
-        """Hand over what is leaving, and ask for the next configuration once this one is complete."""
+        """Send outgoing shards, and ask for the next configuration once this one is complete."""
         for number, shard in self.store.leaving:
             self.hand_over(ctx, number, shard)
         if self.is_complete():
@@ -104,7 +104,7 @@ class GroupServer(Node):
         return not self.store.awaited
 
     def wanted(self) -> int:
-        """The number of the configuration to ask for: one after the other, none is left out."""
+        """The number of the configuration to ask for. Configurations are applied in order."""
         return self.store.configuration.number + 1
 
     def on_Configuration(self, ctx: Context, src: str, msg: Configuration) -> None:

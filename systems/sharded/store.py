@@ -36,7 +36,7 @@ class ShardStore:
         """The servers that are to receive it."""
 
     def apply(self, command: Command) -> bool:
-        """Carry out the command; whether it was possible. A request: whether it was carried out, now or before."""
+        """Apply the command. Return True if it succeeded, or if it is a request that was already applied."""
         what, argument = command
         match what, argument:
             case "do", tuple(request):
@@ -81,7 +81,7 @@ class ShardStore:
         return new.number == self.configuration.number + 1 and not self.awaited
 
     def give_away(self, new: Configuration, shard: int) -> None:
-        """Serve the shard no more, and keep what it holds for its new owner."""
+        """Stop serving the shard, and keep its data for the new owner."""
         move = (new.number, shard)
         self.leaving[move] = self.shards.pop(shard).snapshot()
         self.bound[move] = new.servers(new.owners[shard])
@@ -91,7 +91,7 @@ class ShardStore:
         self.awaited.add(shard)
 
     def receive(self, number: int, shard: int, contents: Snapshot) -> bool:
-        """Serve a shard that is awaited, from now on, whatever else is still awaited."""
+        """Install an incoming shard and serve it at once, without waiting for other shards."""
         if number != self.configuration.number or shard not in self.awaited:
             return False
         self.awaited.remove(shard)

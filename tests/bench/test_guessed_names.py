@@ -155,3 +155,11 @@ def test_replay_names_a_downloaded_run_by_a_path_that_lasts(cli):
     recorded = Path(json.loads(cli("replay --json"))["recorded"])
     cli(f"run {SHORT} --seed 2")
     assert (recorded / "test.json").read_text() == Path("ci/latest/test.json").read_text()
+
+
+def test_a_program_or_campaign_in_the_wrong_place_gets_advice(cli):
+    Path("kvd").touch(0o755)
+    assert "--kind store" in cli("run ./kvd", 254)
+    Path("nightly").mkdir()
+    Path("nightly/campaign.json").touch()
+    assert "is a campaign" in cli("explain nightly", 254)

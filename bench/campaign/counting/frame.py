@@ -5,9 +5,11 @@ from pathlib import Path
 from typing import Final
 
 import pandas as pd
+from msgspec import UNSET
 from msgspec.structs import asdict
 
 from splitbrain.histories.argument_errors import mistaken
+from splitbrain.reports.names import verdict_name
 from splitbrain.reports.tested import Tested
 
 from ...definition import catalogue
@@ -23,23 +25,28 @@ TESTED: Final = {f"tested.{name}": name for name in Tested.__struct_fields__}
 def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
     """Load a campaign directory as a pandas DataFrame, with one row per finished run, in planned order.
 
-    The columns are the fields of `results.jsonl`, `passed`, and the remaining fields of `Test`, with its `operations`
-    renamed to `max_operations`. Each system option and each `tested` counter has its own column, such as
+    The columns are the fields of `results.jsonl`, `passed`, `verdict`, and the remaining fields of `Test`, with its
+    `operations` renamed to `max_operations`. Each system option and each `tested` counter has its own column, such as
     `options.reads` and `tested.failovers`. The campaign may still be running. Raises RunDirectoryError if the directory
     cannot be read.
+
+    Nested values such as `origin` are objects, so pass `default_handler=msgspec.to_builtins` to `to_json`.
     """
     if not isinstance(directory, str | PathLike):
         raise mistaken("campaign_results() takes the directory of a campaign, such as 'runs/nightly'", directory)
     tests = [_columns_of(job.test) for job in read_about(Path(directory)).plan.tests]
     rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
-    names = dict.fromkeys((*Row.__struct_fields__, "passed", *TESTED, *(name for test in tests for name in test)))
+    of_tests = (name for test in tests for name in test)
+    names = dict.fromkeys((*Row.__struct_fields__, "passed", *TESTED, *of_tests, "verdict"))
     del names["version"], names["tested"], names["arcs"], names["sites"], names["shrinking"]
-    records = [tests[row.number % len(tests)] | asdict(row) | _outcome(row) for row in rows]
+    records = [tests[row.number % len(tests)] | _outcome(row) for row in rows]
     return pd.DataFrame(records, columns=list(names))
 
 
 def _outcome(row: Row) -> dict[str, object]:
-    return {"passed": row.passed} | {column: getattr(row.tested, name, None) for column, name in TESTED.items()}
+    fields = {name: None if value is UNSET else value for name, value in asdict(row).items()}
+    counters = {column: getattr(row.tested, name, None) for column, name in TESTED.items()}
+    return fields | counters | {"passed": row.passed, "verdict": verdict_name(row.grade)}
 
 
 def _columns_of(test: Test) -> dict[str, object]:

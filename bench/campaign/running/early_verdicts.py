@@ -34,4 +34,4 @@ def is_certain(row: Row) -> bool:
 def early_sentence(row: Row) -> str:
     if is_certain(row):
         return f"{row.grade.upper():8} seed {row.seed}  {row.sentence}"
-    return f"seed {row.seed}: {row.sentence}; rerunning to rule out skipped time or larger sizes as the cause"
+    return f"seed {row.seed}: {row.sentence}; rerunning with default timing and sizes to confirm"

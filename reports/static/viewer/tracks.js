@@ -102,5 +102,5 @@ function windowTrack(run) {
     const [start, end] = [run.event(first), run.event(last)];
     return start && end ? { start: start.time, end: end.time, text: `#${first}–${last}`, style: "window" } : [];
   });
-  return { name: "full trace", bars };
+  return { name: "detailed trace", bars };
 }

@@ -217,6 +217,7 @@ def test_the_command_line_overrides_the_file() -> None:
     ("text", "message"),
     [
         ("system = ", "invalid TOML: "),
+        ('[[test]]\nsystem = "raft"', "did you mean tests?"),
         ("seeds = 3", "missing key system"),
         ('system = "raft"\nworkloads = "kv"', "unknown key 'workloads': did you mean workload?"),
         ('system = "raft"\nzzz = 1', "unknown key 'zzz': the keys are the options of `splitbrain run`"),

@@ -1,7 +1,9 @@
 """The results of a campaign as a data frame."""
 
+import json
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from splitbrain import RunDirectoryError, UsageError, campaign_results
@@ -41,6 +43,10 @@ def test_each_row_has_the_options_of_its_test(tmp_path: Path, monkeypatch: pytes
     assert set(frame.max_operations) == {30}
     assert list(frame["options.isolation"].fillna(""))[:3] == ["", "serializable", "snapshot"]
     assert set(frame[frame.passed].system) == {"mvcc"}
+    assert set(frame.verdict) == {"valid", "invalid"}
+    assert frame.worker.isna().all()
+    exported = json.loads(frame.to_json(orient="records", default_handler=msgspec.to_builtins))
+    assert {row["origin"]["finder"] for row in exported if not row["passed"]} == {"echo"}
 
     results.unlink()
     empty = campaign_results(Path("runs/mine"))
