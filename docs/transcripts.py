@@ -106,6 +106,8 @@ def _commands(step: re.Match[str]) -> list[str]:
 
 def _excerpt(output: str, pattern: str) -> str:
     """The lines that match, with `…` for those between them."""
+    if output and not re.search(pattern, output, re.MULTILINE):
+        raise RuntimeError(f"no line matches the transcript's pattern {pattern}:\n{output}")
     groups = groupby(output.splitlines(keepends=True), key=lambda line: bool(re.search(pattern, line)))
     return "…\n".join("".join(lines) for is_shown, lines in groups if is_shown)
 
