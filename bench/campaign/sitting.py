@@ -11,8 +11,8 @@ from typing import Final, Protocol
 from msgspec import UNSET
 from msgspec.structs import asdict, replace
 
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.errors import RunDirectoryError
-from splitbrain.reports.names import anomaly_name
 from splitbrain.reports.origin import Origin
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import counted, printable

@@ -76,7 +76,7 @@ def test_an_exception_of_an_adapter_is_named(run: Run, method: str) -> None:
 def test_an_exit_in_the_thread_that_asks_for_roles_is_noticed(run: Run) -> None:
     code, said = run(DATABASE, "role", "SystemExit")
     assert code == BAD_INPUT
-    assert "looking at n1: RuntimeError: the adapter raised SystemExit(0)" in said
+    assert "while polling n1: RuntimeError: the adapter raised SystemExit(0)" in said
 
 
 @pytest.mark.slow

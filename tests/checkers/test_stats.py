@@ -39,7 +39,7 @@ def test_what_most_operations_were_told_is_repeated() -> None:
     told = ["no answer", *["no connection: port 7001"] * 2, None]
     operations = history(("read", "fail"), ("read", "fail"), ("read", "info"), ("read", "info")).operations
     refused = History(replace(op, error=error) for op, error in zip(operations, told, strict=True))
-    errors = 'errors: 2 × "no connection: port 7001", 1 × "no response"'
+    errors = 'errors: 2 × "no connection: port 7001", 1 × "no answer"'
     assert vacuous(refused) == f"none of the 4 operations was ok; {errors}"
 
 

@@ -5,6 +5,7 @@ from made_up_runs import SITES, STORE, MadeUpRuns
 
 from splitbrain import Aim, Outline, Plan, Test
 from splitbrain.bench.campaign.running.job import Job, carry_out
+from splitbrain.checkers.anomaly_names import anomaly_name
 
 
 def row_of(monkeypatch, server, large=False):
@@ -53,4 +54,4 @@ def test_one_lucky_pass_without_skipped_time_excuses_nothing(monkeypatch):
 def test_large_values_excuse_no_wrong_answer(needs, failure, grade, monkeypatch):
     row = row_of(monkeypatch, lambda had: failure if needs <= had else "valid", large=True)
     assert row.grade == grade
-    assert failure in " ".join((row.sentence, *row.run_warnings))
+    assert anomaly_name(failure) in " ".join((row.sentence, *row.run_warnings))
