@@ -18,6 +18,7 @@ from splitbrain import Budget, Fault, Request, Test, Trigger, Validity, lineariz
 from splitbrain.bench.campaign.running.in_process import Here
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.judging.stages import judging
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.reports.story import Story
 
 TEST = [STORE, "--world", "simulated", "--seed", "1"]
@@ -53,16 +54,17 @@ def judge(runs, code, printed):
     if not failed:
         assert code == 0
         return
-    assert failed[0].outcome in printed
+    assert anomaly_name(failed[0].outcome) in printed
     if plain:
         assert code == 1
-        assert all(each.outcome in printed for each in plain)
+        assert all(anomaly_name(each.outcome) in printed for each in plain)
     elif code == 0:
         proved = {
             each.outcome for each in failed if each.had <= RISKY and (each.outcome == "crash" or "idle" in each.had)
         }
         excuses = [line for line in printed.splitlines() if "ignored: " in line and "Reproduce: " in line]
-        assert all(each.outcome in proved and any(each.outcome in line for line in excuses) for each in failed)
+        assert all(each.outcome in proved for each in failed)
+        assert all(any(anomaly_name(each.outcome) in line for line in excuses) for each in failed)
     else:
         assert code in (1, 2)
 
