@@ -70,7 +70,7 @@ def main(seeds: int, repeats: int, other: Path, systems: tuple[str, ...], **opti
     click.echo("| system | seed | other version | this version | times as fast | equal repeats |\n" + "|---" * 6 + "|")
     with tempfile.TemporaryDirectory() as folder:
         if OF_TUTORIAL.keys() & systems:
-            new = [sys.executable, "-m", "splitbrain", "new", "kv", "--kind", "c"]
+            new = [other.absolute(), "-m", "splitbrain", "new", "kv", "--kind", "c"]
             subprocess.run(new, cwd=folder, check=True, capture_output=True)
             subprocess.run(["cc", "-g", "-pthread", "-o", "kv/kvd", "kv/kvd.c"], cwd=folder, check=True)
         ratios = [

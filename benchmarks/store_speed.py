@@ -16,8 +16,6 @@ from statistics import median
 import click
 from turns import Command, in_turns
 
-from splitbrain.bench.cli.new import write
-
 DECLARED = """from splitbrain import Lines, store
 
 client = Lines(write="set {key} {value}", read="get {key}", missing="null")
@@ -36,7 +34,8 @@ def main(old_python: str, systems: tuple[str, str] | None, seeds: str, options: 
     measured: dict[str, list[list[Command]]] = {"search": [], "shrink": []}
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        sides = [*zip(("old", "new"), (old_python, sys.executable), systems or tutorial(folder), strict=True)]
+        systems = systems or tutorial(folder, old_python)
+        sides = [*zip(("old", "new"), (old_python, sys.executable), systems, strict=True)]
         for seed in seeds.split(","):
             searches, shrinks = [], []
             for side, python, system in sides:
@@ -52,8 +51,9 @@ def main(old_python: str, systems: tuple[str, str] | None, seeds: str, options: 
         report(f"{step}, all seeds", pairs)
 
 
-def tutorial(folder: Path) -> tuple[str, str]:
-    write("c", folder)
+def tutorial(folder: Path, old_python: str) -> tuple[str, str]:
+    """The old release writes the adapter, because it may not know the names in today's template."""
+    subprocess.run([old_python, "-m", "splitbrain", "new", ".", "--kind", "c"], cwd=folder, check=True)
     subprocess.run(["cc", "-g", "-pthread", "-o", "kvd", "kvd.c"], cwd=folder, check=True)
     (folder / "declared.py").write_text(DECLARED)
     return "kv.py", "declared.py"
