@@ -167,7 +167,7 @@ def noun(operation: Operation, limit: int = 60) -> str:
 
 
 def answer(operation: Operation, limit: int = 60) -> str:
-    """What came back: a value, `ok`, `failed`, `found another value` or `no response`."""
+    """The response as displayed: a value, `ok`, `failed`, `found another value` or `no response`."""
     if operation.outcome == "info" or is_timed_out(operation):
         return "no response"
     if operation.outcome == "fail":

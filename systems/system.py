@@ -64,7 +64,7 @@ class Tolerance:
         lose: Number of disks that may be lost in a run. If the fault model has `spare_disk`, the number that may be
             lost at the same time.
         reorder: Whether a kill may keep any subset of the unsynced writes. Otherwise it keeps only a prefix. For a
-            simulated database it allows the fault `disk.reorder`, and lets each power failure leave zeros in place of
+            simulated database it allows the fault `disk.reorder`, and lets each power failure leave zeros instead of
             any appended data, and reorder directory updates, as Btrfs does.
         torn: Whether the last write that survives a kill may be incomplete. For a simulated database it allows the
             fault `disk.torn`. Its fault `power` tears writes even without this.
@@ -74,7 +74,7 @@ class Tolerance:
         away: Number of servers that may be down while the others still serve clients. This is tested after fault
             injection, when `FaultModel.repair` has passed. `crash` implies this guarantee.
         members: Number of servers that may be removed from the cluster at the same time.
-        zeros: Whether a simulated power failure may leave zeros at the end of a file in place of an unsynced append, as
+        zeros: Whether a simulated power failure may leave zeros at the end of a file instead of an unsynced append, as
             ext4 does. Turn it off for a server that would then need manual repair.
         deploy: Whether the servers of a simulated application may be shut down in turn. `kill` implies this.
     """
