@@ -109,8 +109,8 @@ class NativeBuild(build_ext):
                 errors="replace",
             ).stderr
         except FileNotFoundError:
-            return f"there was no C++ compiler `{compiler[0]}`: install one"
-        return next((f"the compiler said: {line}" for line in said.splitlines() if "error:" in line), None)
+            return f"the C++ compiler `{compiler[0]}` was not found: install one"
+        return next((f"compilation failed: {line}" for line in said.splitlines() if "error:" in line), None)
 
 
 def size(module: Extension) -> int:

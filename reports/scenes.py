@@ -27,16 +27,17 @@ class Change(NamedTuple):
 
     @property
     def words(self) -> str:
-        """For example: 5 packets later n2 was isolated, n3 returned, n1 restarted."""
+        """For example: after 5 more packets, n2 was isolated, n3 returned, n1 restarted."""
+        packets = counted(self.packets, "packet" if self.is_in_write else "more packet")
         when = {
-            "packets": f"{counted(self.packets, 'packet')} {'into a write' if self.is_in_write else 'later'}",
+            "packets": f"{packets} after a write began" if self.is_in_write else f"after {packets}",
             "response": f"after {counted(self.packets, 'response')}",
             "broadcast": f"after {counted(self.packets, 'broadcast')} or response{'s' * (self.packets > 1)}",
         }[self.ending]
         who = " and ".join(self.restarted)
         restart = who and f"{who} {'lost power and ' * self.loses_power}restarted"
         events = (f"{self.leaver} {_LEFT[self.way]}", self.returner and f"{self.returner} returned", restart)
-        return f"{when} {', '.join(filter(None, events))}"
+        return f"{when}, {', '.join(filter(None, events))}"
 
 
 def place_of_walk(changes: Sequence[Change]) -> str:

@@ -19,8 +19,8 @@ ROOT = Path(__file__).parents[1]
 @pytest.mark.parametrize(
     ("compiler", "reason"),
     [
-        ("no-such-compiler", "there was no C\\+\\+ compiler `no-such-compiler`"),
-        ("c++ -include no_such_header.h", "the compiler said: .*error: .*no_such_header.h"),
+        ("no-such-compiler", "the C\\+\\+ compiler `no-such-compiler` was not found"),
+        ("c++ -include no_such_header.h", "compilation failed: .*error: .*no_such_header.h"),
     ],
 )
 def test_the_user_learns_why_the_tracer_was_not_built(

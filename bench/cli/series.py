@@ -29,7 +29,7 @@ from .verbosity import verbosity
 
 LISTED: Final = {True: 8, False: 3}
 """How many seeds that failed (True), and how many others that did not pass, are listed without `-v`."""
-REPEATS: Final = "Locating the trigger with reruns, which may fail on a different key. Ctrl-C keeps the failure."
+REPEATS: Final = "Rerunning to find which fault causes this failure (the key may change). Ctrl-C keeps the failure."
 
 
 class Series:

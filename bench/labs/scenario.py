@@ -134,9 +134,7 @@ class Scenario:
         op = self.invoke(f, key, input, client)
         self.finish(op)
         got = self.answers[op.operation]
-        self.require(
-            same(got, output), f"{_named(op)} returned {got!r:.80}, but must return {output!r:.80}", f"c{client}"
-        )
+        self.require(same(got, output), f"{_named(op)}: expected {output!r:.80}, got {got!r:.80}", f"c{client}")
 
     def append(self, key: str = "x", client: int = 0) -> Invocation:
         """Begin to append a new word."""
@@ -148,7 +146,7 @@ class Scenario:
         self.wait(ms, lambda: any(op.operation in self.answers for op in ops))
         for op in ops:
             self.require(
-                op.operation not in self.answers, f"{_named(op)} was answered, although {although}", str(op.node)
+                op.operation not in self.answers, f"{_named(op)} got a response, although {although}", str(op.node)
             )
 
     def busy(
@@ -242,7 +240,7 @@ class Scenario:
         among = list(among or self.servers)
         if not self.wait(5000, lambda: len(self.having(role, among)) == 1):
             found = " and ".join(self.having(role, among)) or "none"
-            self.fail(f"role() must be {role!r} at one of {', '.join(among)}, but after 5 s it is at {found}", among[0])
+            self.fail(f"role() must be {role!r} on exactly one of {', '.join(among)} within 5 s; got {found}", among[0])
         return self.having(role, among)[0]
 
     def others(self, *servers: str) -> list[str]:
@@ -257,16 +255,16 @@ class Scenario:
         for name, probe in found.items():
             for key, kind in types.items():
                 if not isinstance(probe, dict) or not isinstance(probe.get(key, ...), kind):
-                    self.fail(f"probe() of {name} returned {probe!r:.100}, without a {key!r} as in the handout", name)
+                    self.fail(
+                        f"probe() of {name} returned {probe!r:.100}, but the handout requires a valid {key!r}", name
+                    )
         return found
 
     def require_small(self, servers: Iterable[str], kilobytes: int, after: str) -> None:
         """Demand that the memory and the disk of each server hold no more than this together."""
         for name in servers:
             size = self.world.size(name) // 1000
-            self.require(
-                size <= kilobytes, f"{name} holds {size:,} kB {after}, but may hold at most {kilobytes} kB", name
-            )
+            self.require(size <= kilobytes, f"{name} holds {size:,} kB {after} (limit: {kilobytes} kB)", name)
 
     def _perform(self, action: Action) -> None:
         self.world.perform(action)
@@ -284,7 +282,7 @@ class Scenario:
                 self.answers[op.operation] = report.output
                 if report.outcome != "ok":
                     self.fail(
-                        f"{_named(op)} ended as {report.outcome!r}, but a client must try until it is 'ok'",
+                        f"{_named(op)} completed as {report.outcome!r}, but a client must retry until it is 'ok'",
                         str(op.node),
                     )
         for watcher in self.watchers:
@@ -309,7 +307,7 @@ class Scenario:
         roles = ", ".join(f"{name} {role}" for name, role in self.world.roles().items() if role not in ("", "follower"))
         faults = ", ".join(f"{each.family} {each.detail}" for each in self.world.effects if each.stopped is None)
         self.fail(
-            f"{_named(op)} was not answered within {within / 1000:g} s; since its invocation the client has sent "
+            f"{_named(op)} got no response within {within / 1000:g} s; since its invocation the client has sent "
             f"{counted(requests, 'message')}, and the servers have sent it {replies:,} "
             f"({roles and f'roles: {roles}; '}faults still active: {faults or 'none'})",
             str(op.node),
@@ -318,4 +316,4 @@ class Scenario:
 
 def _named(op: Invocation) -> str:
     arguments = ", ".join(shorten(show(each), 60, placeholder="…") for each in (op.key, op.input) if each is not None)
-    return f"{op.f}({arguments}) of {op.node} at {op.time / 1e9:.3f} s"
+    return f"{op.f}({arguments}) by {op.node} at {op.time / 1e9:.3f} s"

@@ -41,8 +41,8 @@ WHY_ORIGINAL: Final = (
     "search again:"
 )
 GLOSSARY: Final = {
-    "walk": "a series of failovers. Each Scene waits for `writes` writes and `packets` packets, then takes one server "
-    "away and brings another back.",
+    "walk": "a series of failovers. Each Scene waits for `writes` writes and `packets` packets, then makes one server "
+    "unavailable and restores another.",
     "stranded": "the number of writes sent to that server once it is cut off.",
     "unit": "the fault's ID, which seeds its random choices.",
     "thread": "the client that sends the request (0 is c0).",

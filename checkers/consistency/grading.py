@@ -187,7 +187,7 @@ def lines(graded: Graded) -> tuple[str, ...]:
 def headline(graded: Graded) -> str:
     """The grade in one sentence."""
     found = graded.sequential
-    each = ", but each key by itself is sequentially consistent" if graded.key_by_key else ""
+    each = ", but each individual key is sequentially consistent" if graded.key_by_key else ""
     if found.validity is Validity.VALID:
         text = "not linearizable, but sequentially consistent"
     elif found.validity is Validity.INVALID:

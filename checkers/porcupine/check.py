@@ -89,7 +89,7 @@ def check_events_verbose(
 def _limits(timeout: float | None, max_steps: int | None, max_configurations: int | None) -> Budget:
     for name, limit in (("timeout", timeout), ("max_steps", max_steps), ("max_configurations", max_configurations)):
         if limit is not None and limit < 0:
-            raise ValueError(f"{name} is {limit}: give None for no limit")
+            raise ValueError(f"{name} is {limit}: pass None for no limit")
     return Budget(
         steps=inf if max_steps is None else max_steps,
         configurations=inf if max_configurations is None else max_configurations,

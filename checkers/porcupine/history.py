@@ -83,8 +83,8 @@ def validate_operations(operations: Sequence[Operation]) -> None:
         for earlier, later in pairwise(indices):
             end = operations[earlier].return_
             if end is None:
-                reason = f"client {client_id} goes on after its operation {earlier}, which is pending"
-                raise HistoryError("operation", later, f"{reason}; give the client a new id after a pending operation")
+                reason = f"client {client_id} continues after its operation {earlier}, which is pending"
+                raise HistoryError("operation", later, f"{reason}; use a new client id after a pending operation")
             if end > operations[later].call:
                 reason = f"client {client_id} called it at {operations[later].call}, before its operation {earlier}"
                 raise HistoryError("operation", later, f"{reason} returned at {end}")

@@ -79,7 +79,7 @@ class Follower:
         if any(since <= time <= self.until for time in cut_at):
             lines.append("Only the first bytes of some large transfers or writes were searched.")
         value, begun = show(written(write), 40), self._at(since)
-        heading = f"Bytes of {value}, from {client}'s {keyed_request(write)} at {begun}"
+        heading = f"Search for the value {value} in messages and files ({client}'s {keyed_request(write)} at {begun})"
         return Trail(heading, tuple(lines)), sightings
 
     @cached_property

@@ -79,7 +79,7 @@ def spare(nodes: Mapping[str, Service | Member], name: str) -> bool:
 
 system = System(
     name="primary_backup",
-    summary="key-value store with one primary, one backup and a view service (MIT 6.824 and UW dslabs, lab 2)",
+    summary="key-value store with a primary, a backup and a view service, `vs` (MIT 6.824 and UW dslabs, lab 2)",
     deploy=deploy,
     fault_model=FaultModel(
         groups={

@@ -244,7 +244,7 @@ def test_a_process_that_goes_on_after_an_unknown_outcome_is_split() -> None:
         (
             "events",
             [line(0, "invoke", number) for number in range(1001)],
-            "e:1001: process 0 has 1000 operations open: give each a process of its own",
+            "e:1001: process 0 has 1000 operations open: use a separate process for each",
         ),
         (
             "events",

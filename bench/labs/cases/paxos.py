@@ -50,13 +50,13 @@ class Peers:
 
         if not self.run.wait(PATIENCE, lambda: not missing()):
             name, instance = missing()[0]
-            self.run.fail(f"{name} has not learned a decision of instance {instance} within {PATIENCE // 1000} s", name)
+            self.run.fail(
+                f"{name} did not learn the decision for instance {instance} within {PATIENCE // 1000} s", name
+            )
 
     def expect(self, key: str, number: int, after: str) -> None:
         for name, probe in self.run.probes(PEER).items():
-            self.run.require(
-                probe[key] == number, f"{key} of {name} is {probe[key]} {after}, but must be {number}", name
-            )
+            self.run.require(probe[key] == number, f"{name}'s {key} {after}: expected {number}, got {probe[key]}", name)
 
     def each_proposes(self, first: int) -> None:
         """Let each peer propose in an instance of its own, so that all hear from all."""
@@ -70,11 +70,12 @@ class Peers:
             for instance, value in probe["decided"].items():
                 if value not in self._proposed[instance]:
                     self.run.fail(
-                        f"{name} decided {value!r:.40} in instance {instance}, where no peer proposed it", name
+                        f"{name} decided {value!r:.40} in instance {instance}, but no peer proposed that value", name
                     )
                 if (known := self.chosen.setdefault(instance, value)) != value:
                     self.run.fail(
-                        f"{name} decided {value!r:.40} in instance {instance}, where {known!r:.40} was decided", name
+                        f"{name} decided {value!r:.40} in instance {instance}, but {known!r:.40} was already decided",
+                        name,
                     )
 
 
@@ -85,9 +86,9 @@ def one_proposer(run: Scenario) -> None:
     for instance in reversed(range(10)):
         peers.begin(instance, [run.servers[instance % 3]])
         peers.decide([instance])
-    peers.expect("max", 9, "after the instances 0 to 9")
+    peers.expect("max", 9, "after instances 0 to 9")
     sent = run.world.sent(run.servers, run.servers)
-    run.require(sent <= 180, f"the peers sent {sent:,} messages for ten agreements, but may send 180")
+    run.require(sent <= 180, f"the peers sent {sent:,} messages for ten agreements (limit: 180)")
 
 
 @case(LOG, 3, servers=5, clients=5)
@@ -111,7 +112,8 @@ def minority_decides_nothing(run: Scenario) -> None:
         peers.begin(instance, few)
         run.wait(1000)
         run.require(
-            instance not in peers.chosen, f"instance {instance} was decided, although its proposers heard no majority"
+            instance not in peers.chosen,
+            f"instance {instance} was decided, although no proposer could reach a majority",
         )
         peers.begin(instance, many)
         peers.decide([instance], many)
@@ -133,11 +135,11 @@ def forgetting(run: Scenario) -> None:
     peers.decide(range(5))
     peers.done(4, ["s3"])
     peers.each_proposes(8)
-    peers.expect("min", 5, "after all were done with instance 4")
-    peers.expect("max", 10, "after the instances 0 to 10")
+    peers.expect("min", 5, "after all peers were done with instance 4")
+    peers.expect("max", 10, "after instances 0 to 10")
     peers.begin(0)
     run.wait(500)
-    run.require_small(run.servers, 15, "after all were done with the large values")
+    run.require_small(run.servers, 15, "after all peers were done with the large values")
 
 
 @case(LOG, 3, servers=5, clients=5)
@@ -170,7 +172,7 @@ class Rules:
         probes, leaders = run.probes(SERVER), run.having("leader")
         for name, probe in probes.items():
             if tuple(map(type, probe["promised"])) != (int, str):
-                run.fail(f"'promised' in the probe of {name} is {probe['promised']!r:.60}, not (number, name)", name)
+                run.fail(f"{name}'s probe()['promised']: expected (number, name), got {probe['promised']!r:.60}", name)
         for name, probe in probes.items():
             now, life = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
             if now != self._before.get(life):
@@ -181,7 +183,7 @@ class Rules:
         name, ballot, fail = life[0], now["promised"], self._run.fail
         for key in ("promised", "executed"):
             if now[key] < old[key]:
-                fail(f"{key!r} of {name} went back from {old[key]} to {now[key]} without a restart", name)
+                fail(f"{name}'s {key!r} decreased from {old[key]} to {now[key]} without a restart", name)
         first, last = (
             max(probes, key=lambda each: probes[each]["cleared"]),
             min(probes, key=lambda each: probes[each]["executed"]),
@@ -191,10 +193,10 @@ class Rules:
         if old["leads"] and not now["leads"]:
             self._given_up.add((*life, old["promised"]))
         if now["leads"] and (*life, ballot) in self._given_up:
-            fail(f"{name} leads with the ballot {ballot} again, after it had stopped leading with it", name)
+            fail(f"{name} reused ballot {ballot} after stepping down as leader", name)
         against = [each for each, its in probes.items() if its["promised"] < ballot]
         if now["leads"] and 2 * len(against) >= len(self._run.servers):
-            fail(f"{name} leads with the ballot {ballot}, although {', '.join(against)} have not promised it", name)
+            fail(f"{name} is leader with ballot {ballot} without a promise from {', '.join(against)}", name)
 
 
 STORE = Part("paxos", replicated.layout, "kv", rules=Rules)
@@ -239,7 +241,7 @@ def promises_survive(run: Scenario) -> None:
     run.restart()
     for name, probe in run.probes(SERVER).items():
         old, now = before[name]["promised"], probe["promised"]
-        run.require(now >= old, f"{name} had promised {old} before its restart, and only {now} after it", name)
+        run.require(now >= old, f"{name}'s promise decreased from {old} to {now} across a restart", name)
     stores.reads(run)
 
 
@@ -290,14 +292,16 @@ def promises_are_synced(run: Scenario) -> None:
         promises = {name: probe["promised"] for name, probe in run.probes(SERVER).items()}
         run.require(
             2 * sum(each >= ballot for each in promises.values()) > len(promises),
-            f"{elected} began to lead with the ballot {ballot}, but after a restart the promises are {promises}",
+            f"{elected} became leader with ballot {ballot}, but after a restart the promises are {promises}",
         )
     leader, absent = replicated.misses_an_election(run)
     ballot = run.probes(SERVER)[leader]["promised"]
     stores.appends(run)
     run.restart(absent)
     kept = run.probes(SERVER)[absent]["promised"]
-    run.require(kept >= ballot, f"{absent} voted with {ballot} or more, but restarted with the promise {kept}", absent)
+    run.require(
+        kept >= ballot, f"{absent} voted in ballot {ballot} or later, but restarted with promise {kept}", absent
+    )
     stores.recover(run)
 
 

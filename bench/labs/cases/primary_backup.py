@@ -46,17 +46,15 @@ class Pingers:
         view: Any = self.run.ask("view", None, client=3)
         wanted = tuple(None if each is None else (f"c{each}", self.epochs[each]) for each in (primary, backup))
         self.run.require(isinstance(view, tuple) and len(view) == 3, f"GetView returned {view!r:.80}")
-        got = f"view {view[0]} has the primary {view[1]} and the backup {view[2]}"
-        self.run.require(view[1:] == wanted, f"{after}, {got}, but they must be {wanted[0]} and {wanted[1]}")
-        self.run.require(
-            number in (None, view[0]), f"{after}, the view has the number {view[0]}, but must have {number}"
-        )
+        got = f"view {view[0]} has primary {view[1]} and backup {view[2]}"
+        self.run.require(view[1:] == wanted, f"{after}, {got}; expected {wanted[0]} and {wanted[1]}")
+        self.run.require(number in (None, view[0]), f"{after}, the view number is {view[0]}; expected {number}")
 
     def settled(self, *, synced: bool = True) -> "Pingers":
         """Reach view 2 with the primary A and the backup B."""
         self.ping(100, A)
         self.ping(200, A, B, synced=synced)
-        self.expect(A, B, "after c0 and then also c1 pinged", 2)
+        self.expect(A, B, "after c0 and then c1 pinged", 2)
         return self
 
     def restart(self, server: int) -> None:
@@ -152,11 +150,9 @@ def clients_remember_the_view(run: Scenario) -> None:
     begun, asked, pinged = run.now, run.world.sent(["c0"], ["vs"]), run.world.sent(run.servers, ["vs"])
     stores.appends(run, 100)
     asked, pinged = run.world.sent(["c0"], ["vs"]) - asked, run.world.sent(run.servers, ["vs"]) - pinged
-    run.require(
-        asked <= 10, f"c0 sent {asked} messages to the view service during 100 operations, but may send 10", "c0"
-    )
+    run.require(asked <= 10, f"c0 sent {asked} messages to the view service during 100 operations (limit: 10)", "c0")
     most = 6 * int((run.now - begun) / 25 + 1)
-    run.require(pinged <= most, f"the servers sent {pinged} messages to the view service, but may send {most}")
+    run.require(pinged <= most, f"the servers sent {pinged} messages to the view service (limit: {most})")
     run.isolate("vs")
     run.wait(1000)
     stores.appends(run, 3)

@@ -34,13 +34,13 @@ class Rules:
         fail = self._run.fail
         for key in ("term", "commit"):
             if now[key] < old[key]:
-                fail(f"the {key} of {name} went back from {old[key]} to {now[key]} without a restart", name)
+                fail(f"{name}'s {key} decreased from {old[key]} to {now[key]} without a restart", name)
         if term == old["term"] and old["vote"] not in (None, now["vote"]):
             fail(f"{name} changed its vote in term {term} from {old['vote']} to {now['vote']}", name)
         if commit > now["last"]:
             fail(f"{name} has committed entry {commit}, but its log ends at {now['last']}", name)
         if (known := self._committed.setdefault(commit, entry)) != entry:
-            fail(f"{name} committed an entry of term {entry} at index {commit}, where one of term {known} was", name)
+            fail(f"{name} committed index {commit} with term {entry}, but it was committed with term {known}", name)
         if old["leads"] and term == old["term"] and commit > old["commit"] and entry != term:
             fail(f"{name}, the leader of term {term}, advanced its commit index to an entry of term {entry}", name)
 
@@ -52,7 +52,7 @@ class Rules:
             each for each, its in probes.items() if its["term"] < term or (its["term"] == term and its["vote"] != name)
         ]
         if 2 * len(against) >= len(run.servers):
-            run.fail(f"{name} is leader in term {term}, although {', '.join(against)} have no vote for it there", name)
+            run.fail(f"{name} is leader in term {term} without a vote from {', '.join(against)}", name)
 
 
 STORE = Part("raft", replicated.layout, "kv", rules=Rules)
@@ -68,11 +68,11 @@ def first_election(run: Scenario) -> None:
     for name, probe in run.probes(PROBE).items():
         run.require(
             probe["term"] == term,
-            f"{name} is in term {probe['term']}, although the leader of term {term} had no fault",
+            f"{name} is in term {probe['term']}, although no fault affected the leader of term {term}",
             name,
         )
     sent = run.world.sent(run.servers, run.servers) - before
-    run.require(sent <= 400, f"the idle servers sent {sent:,} messages in 2 s, but may send 400")
+    run.require(sent <= 400, f"the idle servers sent {sent:,} messages in 2 s (limit: 400)")
 
 
 @case(STORE, 3)
@@ -92,7 +92,7 @@ def reelection(run: Scenario) -> None:
     alone = run.others(run.only("leader"))[0]
     run.isolate(alone)
     run.require(
-        not run.wait(2000, lambda: run.having("leader", [alone])), f"{alone} became leader while cut off", alone
+        not run.wait(2000, lambda: run.having("leader", [alone])), f"{alone} became leader while isolated", alone
     )
 
 
@@ -130,7 +130,7 @@ def term_and_vote_survive(run: Scenario) -> None:
     run.restart()
     for name, probe in run.probes(PROBE).items():
         old, now = ((each["term"], each["vote"]) for each in (before[name], probe))
-        run.require(old == now, f"{name} had the term and vote {old} before its restart, and has {now} after it", name)
+        run.require(old == now, f"{name}'s term and vote changed from {old} to {now} across a restart", name)
     stores.reads(run)
 
 

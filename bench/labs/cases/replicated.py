@@ -72,8 +72,8 @@ def speed(run: Scenario) -> None:
     begun, before = run.now, run.world.sent(run.servers, run.servers)
     appends(run, 100)
     sent, most = run.world.sent(run.servers, run.servers) - before, 1500 * len(run.servers)
-    run.require(run.now - begun <= 3300, f"100 appends took {(run.now - begun) / 1000:.2f} s, but may take 3.3 s")
-    run.require(sent <= most, f"the servers sent {sent:,} messages for 100 appends, but may send {most:,}")
+    run.require(run.now - begun <= 3300, f"100 appends took {(run.now - begun) / 1000:.2f} s (limit: 3.3 s)")
+    run.require(sent <= most, f"the servers sent {sent:,} messages for 100 appends (limit: {most:,})")
 
 
 def minority_waits(run: Scenario) -> None:

@@ -23,7 +23,7 @@ def orders(run: Scenario) -> None:
     """Impossible orders are refused, a move changes one shard, and old configurations stay as they were."""
     old = [configuration(run, number) for number in range(3)]
     groups = [each[2] for each in old]
-    run.require(groups == [(), GROUPS[:1], GROUPS[:2]], f"the configurations 0 to 2 have the groups {groups}")
+    run.require(groups == [(), GROUPS[:1], GROUPS[:2]], f"configurations 0 to 2 have unexpected groups: {groups}")
     owners = old[2][1]
     for f, argument in (
         ("join", "g1"),
@@ -37,11 +37,11 @@ def orders(run: Scenario) -> None:
     moved = ("g2" if owners[0] == "g1" else "g1", *owners[1:])
     order(run, "move", (0, moved[0]))
     now = configuration(run)[:2]
-    run.require(now == (3, moved), f"after a move the number and the owners are {now}, but must be {(3, moved)}")
+    run.require(now == (3, moved), f"configuration number and owners after a move: expected {(3, moved)}, got {now}")
     order(run, "leave", "g1")
     order(run, "leave", "g2", possible=False)
     for number, before in enumerate(old):
-        run.require(configuration(run, number) == before, f"configuration {number} has changed after later orders")
+        run.require(configuration(run, number) == before, f"configuration {number} was modified by later requests")
 
 
 @case(STORE, 5)
@@ -51,14 +51,14 @@ def balance(run: Scenario) -> None:
         _, old, before = configuration(run)
         order(run, f, group)
         _, new, groups = configuration(run)
-        run.require({*groups} == {*before} ^ {group}, f"after {f}({group}) the groups are {groups}")
+        run.require({*groups} == {*before} ^ {group}, f"unexpected groups after {f}({group}): {groups}")
         counts = {each: new.count(each) for each in groups}
         run.require(
             max(counts.values()) - min(counts.values()) <= 1,
             f"after {f}({group}) the shards are not balanced: {counts}",
         )
         moved, least = sum(map(str.__ne__, old, new)), least_moves(old, counts)
-        run.require(moved == least, f"{f}({group}) moved {moved} shards, but {least} are enough")
+        run.require(moved == least, f"{f}({group}) moved {moved} shards, but the minimum is {least}")
 
 
 @case(STORE, 6, clients=4)
@@ -78,7 +78,7 @@ def concurrent_orders(run: Scenario) -> None:
         number = configuration(run, client=0)[0]
         run.require(
             number == expected,
-            f"after {expected - 2} accepted orders the newest configuration is {number}, not {expected}",
+            f"latest configuration after {expected - 2} accepted requests: expected {expected}, got {number}",
         )
         run.heal(cut)
 
@@ -173,7 +173,7 @@ def old_shards_are_deleted(run: Scenario) -> None:
     for _ in range(200):
         run.ask("put", small, run.word())
     run.wait(1000)
-    run.require_small(members(run, "g1"), 80, "after its group has handed the large shard over")
+    run.require_small(members(run, "g1"), 80, "after its group handed off the large shard")
     run.ask("get", large)
 
 

@@ -42,7 +42,7 @@ def configuration(run: Scenario, number: int = -1, client: int = -1) -> tuple[in
             names = tuple(group for group in GROUPS if (group, tuple(members(run, group))) in groups)
             if len(names) == len(groups) and all(owner in (names or [""]) for owner in owners):
                 return got, owners, names
-    return run.fail(f"query({number}) returned {found!r:.200}, which is not such a configuration")
+    return run.fail(f"query({number}) returned {found!r:.200}, which is not the requested configuration")
 
 
 def owned(run: Scenario, group: str, least: int = 1) -> list[str]:

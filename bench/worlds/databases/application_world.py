@@ -134,7 +134,7 @@ class ApplicationWorld(ExternalWorld):
         return "this seed runs the other checks immediately after the faults" if self._ends_with_checks else ""
 
     def _why(self, server: Server) -> str:
-        advice = ". Correct its `ports`, or give its `healthcheck` a longer `start_period`"
+        advice = ". Correct its `ports`, or increase the `start_period` of its `healthcheck`"
         return super()._why(server) + advice * is_compose_file(self._backend.setting.test.system)
 
     def _soon(self, function: Callable[..., None], *arguments: object) -> None:

@@ -35,7 +35,7 @@ PATIENCE: Final = 120.0
 ONLY_IPV6: Final = "Clients connect over IPv4, but a socket bound to `::` with IPV6_V6ONLY is reachable only at ::1"
 AFTER_ZEROS: Final = (
     "did not start after a power failure had left zeros at the end of a file, as ext4 does; if it need not survive "
-    "that, give it `Tolerance(zeros=False)`, or in a compose file `x-splitbrain: {zeros: false}`"
+    "that, set `Tolerance(zeros=False)`, or in a compose file `x-splitbrain: {zeros: false}`"
 )
 
 

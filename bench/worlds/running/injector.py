@@ -115,7 +115,7 @@ class CommandInjector:
     def restarts(self) -> list[str]:
         """A sentence for each node that came back before its fault was undone."""
         return [
-            f"{what} by itself ({len(lengths)} time{'s' * (len(lengths) > 1)}), so it was down for at most "
+            f"{what} automatically ({len(lengths)} time{'s' * (len(lengths) > 1)}), so it was down for at most "
             f"{max(lengths) / SECOND:.1f} s{RESTART * ('systemctl' in self._cluster.commands.get('kill', ''))}"
             for what, lengths in self._restarts.items()
         ]

@@ -184,7 +184,7 @@ def _paired(table: Table, rows: list[int], who: Sequence[Any], kinds: Sequence[A
         waiting = open_[who[row]]
         if kinds[row] == "invoke":
             if f[row] is None or len(waiting) == MAX_OPEN:
-                why = f"process {who[row]} has {MAX_OPEN} operations open: give each a process of its own"
+                why = f"process {who[row]} has {MAX_OPEN} operations open: use a separate process for each"
                 raise table.blame(row, "an invocation without field `f`" if f[row] is None else why)
             if table.format != "events":
                 waiting.clear()

@@ -14,7 +14,7 @@ from .signs import types
 _SETTINGS: Final = HARMLESS | CIRCUMSTANCES | words("consistent quorum sync wait w dw pw refresh pretty token node")
 """Parameters of a request that do not change what it does to the object."""
 
-_IN_URL: Final = Doubt("a key, a value or a condition", "record it in a field of its own")
+_IN_URL: Final = Doubt("a key, a value or a condition", "record it in a separate field")
 
 
 def infer_identities(sample: Sample) -> None:

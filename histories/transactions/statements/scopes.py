@@ -48,5 +48,5 @@ def require_one_scope(
             if len(scopes[name] if created[name] > 1 else scopes[name] - {None}) > 1:
                 blame.statement = each
                 why = "it is temporary" if is_temporary else "the schema or the session differs"
-                advice = "give each table a name of its own"
+                advice = "use a unique name for each table"
                 raise HistoryError(f"{name} may refer to a different table than before, because {why}: {advice}")

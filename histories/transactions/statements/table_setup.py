@@ -29,7 +29,7 @@ def without_setup(statements: Sequence[Statement], executions: Sequence[Executio
     for at, blame.statement in ((at, each) for at, each in enumerate(statements) if each.kind == RESET):
         names = emptied_by(blame.statement.text)
         if any(first < at < last for name, (first, last) in spans.items() if names is None or name in names):
-            raise HistoryError("this statement removes all rows: give each test a file of its own")
+            raise HistoryError("this statement removes all rows: use a separate file for each test")
     return [each for each in executions if each.statement.kind != SETTING]
 
 
@@ -49,7 +49,7 @@ def definitions_in(
             if (found := definition_of(each.text)) is None:
                 continue
             if (other := definitions.get(found.table, found).spelling) != found.spelling:
-                raise HistoryError(f"{other} and {found.spelling} may be one table or two: give each a name of its own")
+                raise HistoryError(f"{other} and {found.spelling} may be one table or two: use a unique name for each")
             if found.table not in used:
                 definitions[found.table] = found
     for name, definition in definitions.items():

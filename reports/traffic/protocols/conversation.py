@@ -39,7 +39,7 @@ class Conversation:
     def _decoded(self, data: bytes, from_client: bool) -> Iterator[Request | Reply]:
         if self._decoder is None:
             if self._client_opens not in (None, from_client):
-                raise UndecodableError("an answer to an unknown opening")
+                raise UndecodableError("a response to an unknown handshake")
             self._client_opens = from_client
             data = self._opening = self._opening + data
             self._decoder = _decoder_of(data, from_client)

@@ -42,7 +42,7 @@ class Http:
         """A body without a length ends with the connection, so each part of a reply is reported."""
         for head, body, is_whole in self._replies.feed(data):
             if not self._methods or not isinstance(head, h11.Response):
-                raise UndecodableError("an answer before the end of its request")
+                raise UndecodableError("a response before the end of its request")
             if is_whole:
                 self._methods.popleft()
             lines = tuple((text_of(line),) for line in body.splitlines() if line.strip())

@@ -23,7 +23,7 @@ class Column(NamedTuple):
 def length(body: Cursor) -> int:
     """A number in as many bytes as it needs."""
     if (number := _length_or_null(body)) is None:
-        raise UndecodableError("NULL in place of a number")
+        raise UndecodableError("NULL instead of a number")
     return number
 
 

@@ -106,7 +106,7 @@ def _item(cursor: Cursor) -> tuple[bytes, Row, int]:
     if kind in b"$=!":
         text = cursor.take(int(line))
         if cursor.take(2) != b"\r\n":
-            raise UndecodableError("a string is longer than it says")
+            raise UndecodableError("a string exceeds its declared length")
         return kind, (text_of(text),), 0
     if kind in b"*~>%|":
         return kind, (), int(line) * (2 if kind in b"%|" else 1)

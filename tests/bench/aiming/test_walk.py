@@ -109,7 +109,7 @@ def test_a_failure_is_blamed_on_its_scenes_kept_and_written_as_a_test(tmp_path, 
     row = carry_out(Job(test=test, blames=True, directory="runs/walk", effort=Effort("walk")), tell=results.append)
     assert (row.grade, row.effort.scenes) == ("invalid", 4)
     assert [scene.restarts for scene in row.plan.walk] == ["nobody", "survivor"]
-    assert "2 packets into a write" in results[0].record.place
+    assert "2 packets after a write began" in results[0].record.place
     assert results[0].record.place.endswith("restarted")
     assert command(["replay", row.directory]) == 1
     names = {"__file__": str(Path("test_walk.py").absolute())}

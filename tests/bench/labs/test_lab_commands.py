@@ -121,7 +121,7 @@ def test_a_link_in_a_solution_is_not_followed() -> None:
         ("import time; time.time()", "use ctx.now"),
         ("ctx.send(src, Ping([1], 2))", "a field of Ping is a list"),
         ("ctx.send(src, msg); return", "Client has no method on_Ping"),
-        ("print('PASS 20 of 20 points'); return", "was not answered within 10 s"),
+        ("print('PASS 20 of 20 points'); return", "got no response within 10 s"),
         ("import sys; sys._getframe(2).f_locals['channel'].send(b'\\0\\0\\0\\1x')", "cannot read"),
         ("def (", "SyntaxError"),
     ],

@@ -62,7 +62,7 @@ def test_keys_by_themselves_are_said_to_be_so() -> None:
     graded = grade(history, register(), Budget())
     assert graded.key_by_key
     assert headline(graded).startswith(
-        "neither linearizable nor sequentially consistent, but each key by itself is sequentially consistent"
+        "neither linearizable nor sequentially consistent, but each individual key is sequentially consistent"
     )
 
 

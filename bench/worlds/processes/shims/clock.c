@@ -69,7 +69,7 @@ static int64_t machine(clockid_t clock) {
 }
 
 static void complain(const char *path) {
-    static const char why[] = "splitbrain's clock shim cannot open its control file, clocks stay right: ";
+    static const char why[] = "splitbrain's clock shim cannot open its control file, so clock faults are disabled: ";
     size_t length = 0;
     while (path[length])
         length++;

@@ -66,7 +66,7 @@ __attribute__((constructor)) static void attach(void) {
         close(file);
     }
     if (page == MAP_FAILED) {
-        dprintf(2, "splitbrain's disk shim cannot open its control file, the disk stays well: %s\n", path);
+        dprintf(2, "splitbrain's disk shim cannot open its control file, so disk faults are disabled: %s\n", path);
         return;
     }
     __atomic_add_fetch(&((struct control *)page)->attached, 1, __ATOMIC_RELAXED);

@@ -95,7 +95,7 @@ struct Pipe {
 
     Pipe() {
         int ends[2];
-        check(pipe2(ends, O_CLOEXEC), "a pipe cannot be made");
+        check(pipe2(ends, O_CLOEXEC), "a pipe cannot be created");
         reader = Descriptor(ends[0]);
         writer = Descriptor(ends[1]);
     }

@@ -60,7 +60,7 @@ inline void hand_over(Node& node, Handover handover, std::vector<int> descriptor
     msghdr message{nullptr, 0, parts, std::size(parts), control, CMSG_SPACE(size)};
     *CMSG_FIRSTHDR(&message) = {CMSG_LEN(size), SOL_SOCKET, SCM_RIGHTS};
     std::copy(descriptors.begin(), descriptors.end(), reinterpret_cast<int*>(CMSG_DATA(CMSG_FIRSTHDR(&message))));
-    check(sendmsg(STDIN_FILENO, &message, MSG_DONTWAIT), "the bench cannot be given a connection or a datagram");
+    check(sendmsg(STDIN_FILENO, &message, MSG_DONTWAIT), "a connection or datagram cannot be passed to Splitbrain");
     note_sent(node, bytes.size());
 }
 

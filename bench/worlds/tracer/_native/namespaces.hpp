@@ -33,13 +33,13 @@ inline void unshare_namespaces() {
 
 // Only a child is in the new namespace of process ids. It returns as process 1, and the parent ends when it does.
 inline void become_first_process() {
-    check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot be tied to the bench");
+    check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot set its parent-death signal");
     if (pid_t child = check(fork(), "the tracer cannot start a process")) {
         int status = next_status(child);
         if (WIFSIGNALED(status)) throw Failure(std::string("the tracer got a signal: ") + strsignal(WTERMSIG(status)));
         _exit(WEXITSTATUS(status));
     }
-    check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot be tied to the bench");
+    check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot set its parent-death signal");
 }
 
 // Stands in for sys/mount.h. With glibc before 2.36, that header does not compile after linux/fs.h.
@@ -70,7 +70,7 @@ inline void mount_files() {
     constexpr auto problem = "this machine or container forbids mounts in a namespace";
     check(mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr), problem);
     check(mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr),
-          "this machine or container forbids to mount /proc in a namespace");
+          "this machine or container forbids mounting /proc in a namespace");
     check(mount("tmpfs", "/sys", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"), problem);
     for (auto folder : {own_files, workspace, "/sys/devices", "/sys/devices/system", "/sys/devices/system/cpu"})
         check(mkdir(folder, 0755), problem);

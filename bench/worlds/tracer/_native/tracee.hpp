@@ -65,7 +65,7 @@ template <class Address = Word, class Data = Word>
 long trace(decltype(PTRACE_CONT) request, pid_t thread, Address address = 0, Data data = 0) {
     long result = ptrace(request, thread, Word(address), Word(data));
     if (result < 0 && errno == ESRCH) throw Killed{};
-    return check(result, "ptrace has failed");
+    return check(result, "ptrace failed");
 }
 
 inline int event_of(int status) { return status >> 16; }
@@ -73,7 +73,7 @@ inline bool is_ending(int status) { return !WIFSTOPPED(status) || event_of(statu
 
 inline int next_status(pid_t thread) {
     int status;
-    check(uninterrupted([&] { return waitpid(thread, &status, __WALL); }), "a thread is lost");
+    check(uninterrupted([&] { return waitpid(thread, &status, __WALL); }), "waiting for a thread failed");
     return status;
 }
 
@@ -83,7 +83,7 @@ inline void copy_memory(decltype(process_vm_readv) copy, const Thread& thread, W
     iovec local{ours, size}, remote{reinterpret_cast<void*>(address), size};
     ssize_t count = copy(thread.id, &local, 1, &remote, 1, 0);
     if (count < 0 && errno == ESRCH) throw Killed{};
-    if (count < 0 && errno != EFAULT) check(count, "this machine forbids to read the memory of a child");
+    if (count < 0 && errno != EFAULT) check(count, "this machine forbids reading a child process's memory");
     if (count != ssize_t(size)) throw Refusal{EFAULT};
 }
 

@@ -43,7 +43,7 @@ inline void note_pause(Thread& thread, Time pause, const std::string& loop) {
     Time before = std::exchange(thread.polling.paused, thread.polling.paused + pause);
     if (before < notable_pauses && thread.polling.paused >= notable_pauses)
         thread.node().remarks.insert(loop + " again and again without waiting, and was paused for more than 0.25 s " +
-                                     "in all, which may have delayed its answers");
+                                     "in total, which may have delayed its responses");
 }
 
 // Lets other threads run. The program cannot tell this from a busy machine.

@@ -65,7 +65,7 @@ inline std::string kernel_call(const Thread& thread) {
 }
 
 inline void force(Thread& thread, const std::string& reason) {
-    thread.node().remarks.insert(reason + ", and was interrupted by force, so this run cannot be repeated exactly");
+    thread.node().remarks.insert(reason + ", and was interrupted by force, so this run cannot be reproduced exactly");
     thread.node().was_forced = true;
     ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
@@ -88,7 +88,7 @@ inline int watch(Thread& thread, Vigil& vigil) {
     auto& [next_look, began, slept, is_forced] = vigil;
     int status;
     while (waitpid(thread.id, &status, __WALL) < 0) {
-        if (errno != EINTR) check(-1, "a thread is lost");
+        if (errno != EINTR) check(-1, "waiting for a thread failed");
         serve_tick();
         char state = kernel_state(thread);
         if (state == 'Z') throw Killed{};

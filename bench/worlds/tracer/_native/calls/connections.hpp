@@ -59,10 +59,10 @@ inline Descriptor other_end(uint32_t host, const Descriptor& socket) {
     Descriptor& door = hosts[host].door;
     if (!door) {
         door = local_socket(host);
-        check(give_name(door, name) ? listen(*door, 1) : -1, "the network cannot be made");
+        check(give_name(door, name) ? listen(*door, 1) : -1, "the network cannot be created");
     }
     if (connect(*socket, LocalAddress(name).any(), sizeof(LocalAddress)) < 0) throw Refusal{errno};
-    Descriptor accepted(check(accept4(*door, nullptr, nullptr, SOCK_CLOEXEC), "a connection is lost"));
+    Descriptor accepted(check(accept4(*door, nullptr, nullptr, SOCK_CLOEXEC), "a connection cannot be accepted"));
     fix_send_buffer(*accepted);
     return accepted;
 }
@@ -257,7 +257,7 @@ inline void write_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
 // ioctl, where it asks for an address of an interface. Only the sockets of IP answer that.
 inline void ask_interface(Thread& thread, Channel&, Endpoint&) {
     enter_network(thread.process.host);
-    Descriptor any(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "a socket cannot be made"));
+    Descriptor any(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "a socket cannot be created"));
     auto question = load<ifreq>(thread, thread.argument(2));
     if (ioctl(*any, uint32_t(thread.argument(1)), &question) < 0) throw Refusal{errno};
     store(thread, thread.argument(2), question);

@@ -28,7 +28,7 @@ inline std::vector<Mount> mounts_in(const std::string& path) {
 inline std::string new_own_folder() {
     static int count = 0;
     std::string folder = std::string(own_files) + "/" + std::to_string(++count);
-    check(mkdir(folder.c_str(), 0755), "a container has no folder");
+    check(mkdir(folder.c_str(), 0755), "a container's folder cannot be created");
     return folder;
 }
 

@@ -97,7 +97,7 @@ inline uint32_t next_number() {
 
 inline Descriptor local_socket(uint32_t host) {
     enter_network(host);
-    return Descriptor(check(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), "a socket cannot be made"));
+    return Descriptor(check(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), "a socket cannot be created"));
 }
 
 inline bool give_name(const Descriptor& socket, uint32_t number) {

@@ -104,7 +104,7 @@ inline bool follow_debug_call(Thread& thread, const user_regs_struct& registers)
     auto sleeper = find(sleepers, step == has_returned ? running : 0);
     if (sleeper == sleepers.end()) return false;
     if (step == is_ready) *sleeper = {sleeper->unit, sleeper->until, running, registers.rip};
-    if (step == is_refused) thread.node().remarks.insert("missed a stall, because Go's runtime refused it");
+    if (step == is_refused) thread.node().remarks.insert("skipped a thread suspension, because the Go runtime refused it");
     if (step != is_refused && now() < sleeper->until)
         call_sleep(thread, registers, *go, *sleeper);
     else if (step != is_ready)
