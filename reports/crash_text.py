@@ -20,8 +20,8 @@ def split_log(message: str) -> tuple[str, list[str]]:
 def with_fatal_line(message: str) -> str:
     """The message with one line of its log: the last exception, fatal error, other error or line, in this order.
 
-    >>> with_fatal_line('n1 ended by itself, with code 1: File "a.py", line 7 | seek(n) | OSError: [Errno 22] Invalid')
-    'n1 ended by itself, with code 1: OSError: [Errno 22] Invalid'
+    >>> with_fatal_line('n1 exited unexpectedly, with code 1: File "a.py", line 7 | seek(n) | OSError: Invalid')
+    'n1 exited unexpectedly, with code 1: OSError: Invalid'
     """
     ending, lines = split_log(message)
     matches = ([*filter(pattern.search, lines)] for pattern in (_EXCEPTION, FATAL_LEVEL, _FATAL))

@@ -195,8 +195,9 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
 
 
 def _of_crash(crash: Crash) -> Failure:
-    words = f"crash: {alike(crash.sentence, (crash.node,))}"
-    origin = crash.origin or legacy.origin_of(words, crash.sentence)
+    sentence = legacy.released_wording(crash.sentence)
+    words = f"crash: {alike(sentence, (crash.node,))}"
+    origin = crash.origin or legacy.origin_of(words, sentence)
     name = ": ".join(filter(None, (CRASH, origin.error, _without_gaps(origin.reason))))
     if origin.file and origin.function:
         name += f" in {origin.function}"

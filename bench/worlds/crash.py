@@ -84,7 +84,7 @@ def handler_error(node: str, handler: str, time: int, error: Exception) -> NodeE
 
 
 def with_time(sentence: str, time: int, details: str) -> str:
-    """The whole sentence on a crash at this time (nanoseconds): `n1 ended by itself at 1.500 s, with code 3`."""
+    """The whole sentence on a crash at this time (nanoseconds): `n1 exited unexpectedly at 1.500 s, with code 3`."""
     return f"{sentence} at {time / SECOND:.3f} s{details}"
 
 

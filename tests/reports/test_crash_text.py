@@ -1,10 +1,11 @@
 import pytest
 
 from splitbrain.reports.crash_text import with_fatal_line
+from splitbrain.reports.legacy import released_wording
 from splitbrain.reports.summary import violation_lines
 from splitbrain.reports.violation import Violation
 
-ENDING = "n1 ended by itself, with code 1: "
+ENDING = "n1 exited unexpectedly, with code 1: "
 
 
 @pytest.mark.parametrize(
@@ -20,6 +21,23 @@ ENDING = "n1 ended by itself, with code 1: "
 )
 def test_the_verdict_quotes_the_fatal_line(lines, fatal):
     assert with_fatal_line(ENDING + " | ".join(lines)) == ENDING + lines[fatal]
+
+
+@pytest.mark.parametrize(
+    ("current", "released"),
+    [
+        ("n1 exited unexpectedly at 1.500 s, with code 3: full", "n1 ended by itself at 1.500 s, with code 3: full"),
+        (
+            "n1 exited unexpectedly with code 3 before it responded to init: x exited unexpectedly with code 1",
+            "n1 ended by itself with code 3 before it had answered init: x exited unexpectedly with code 1",
+        ),
+        ("n1 is in a restart loop: no module", "n1 ends again and again: no module"),
+        ("it did not respond. It listens at no port", "it gave no answer. It listens at no port"),
+        ("s1: OSError: the child exited unexpectedly", "s1: OSError: the child exited unexpectedly"),
+    ],
+)
+def test_histories_and_causes_keep_the_released_wording(current, released):
+    assert released_wording(current) == released
 
 
 def test_a_traceback_keeps_its_lines():

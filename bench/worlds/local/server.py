@@ -22,7 +22,7 @@ from .memory import Reader
 
 
 class EndedError(CrashError):
-    """A server's process has ended by itself."""
+    """A server's process has exited unexpectedly."""
 
 
 class Server:
@@ -115,7 +115,7 @@ class Server:
             code = self._process.wait()
             if self._process.lost:
                 raise LostError(self._process.lost) from None
-            sentence = f"{self.name} ended by itself, {ending(code)}: {tail_of(self._log)}"
+            sentence = f"{self.name} exited unexpectedly, {ending(code)}: {tail_of(self._log)}"
             raise EndedError(sentence, origin_of_exit(code, self._log), self.name) from None
         if isinstance(frame, Failed):
             raise WorldError(frame.reason) if frame.innocent else CrashError(frame.reason, frame.origin)

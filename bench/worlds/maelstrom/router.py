@@ -230,8 +230,8 @@ class Router:
         """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""
         served = node.ready
         excuse = self.injector.exited(node.name)
-        ended = "closed its standard output" if code is None else f"ended by itself {ending(code)}"
+        ended = "closed its standard output" if code is None else f"exited unexpectedly {ending(code)}"
         said, origin = cause_of(node.log), origin_of_exit(code, node.log)
         if not served:
-            raise CrashError(f"{node.name} {ended} before it had answered {node.missing}: {said}", origin, node.name)
+            raise CrashError(f"{node.name} {ended} before it responded to {node.missing}: {said}", origin, node.name)
         self._reports.append(Crashed(node.name, f"{node.name} {ended}", excuse, details=f": {said}", origin=origin))

@@ -113,8 +113,8 @@ def test_services_wait_for_health_and_for_jobs(project: Path) -> None:
 @pytest.mark.parametrize(
     ("worker", "message"),
     [
-        ("sh -c 'echo no module; exit 1', restart: always", r"worker1 ends again and again: no module \(from"),
-        ("sleep 2", "worker1 ended by itself, with code 0.*once: true"),
+        ("sh -c 'echo no module; exit 1', restart: always", r"worker1 is in a restart loop: no module \(from"),
+        ("sleep 2", "worker1 exited unexpectedly, with code 0.*once: true"),
     ],
 )
 def test_a_worker_that_cannot_start_is_an_error_and_no_bug(project: Path, worker: str, message: str) -> None:

@@ -65,7 +65,7 @@ class TestSimulated:
     def test_an_exit_during_the_checks_is_a_crash(self) -> None:
         result = simulated("exits")
         assert result.grade == "crashed"
-        assert result.record.sentence.startswith("during the checks, worker1 ended by itself, with code 3")
+        assert result.record.sentence.startswith("during the checks, worker1 exited unexpectedly, with code 3")
 
     def test_servers_are_restarted_as_their_groups_say(self, tmp_path: Path) -> None:
         result = simulated("restarts", directory=tmp_path / "run")

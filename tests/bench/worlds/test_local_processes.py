@@ -69,7 +69,7 @@ def test_a_server_that_ends_by_itself_ends_the_run() -> None:
     with world() as opened:
         driver = Driver(opened)
         os.kill(opened.pids()["s1"], signal.SIGKILL)
-        with pytest.raises(ContractError, match="s1 ended by itself, with code -9"):
+        with pytest.raises(ContractError, match="s1 exited unexpectedly, with code -9"):
             driver.silence(20 * SECOND)
 
 

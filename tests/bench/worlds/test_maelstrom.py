@@ -110,7 +110,7 @@ def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
         ("sh -c 'echo hello; cat'", "n. wrote a line to standard output that is not a message: hello"),
         (
             "sh -c 'echo no library >&2; exit 3'",
-            "n. ended by itself with code 3 before it had answered init: no library",
+            "n. exited unexpectedly with code 3 before it responded to init: no library",
         ),
         (
             'sh -c \'echo {\\"src\\":\\"n9\\",\\"dest\\":\\"c0\\",\\"body\\":{\\"type\\":\\"x\\"}}; cat\'',

@@ -142,7 +142,9 @@ def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: P
         assert driver.told("look", "s2") == "0:"
         (victim,) = (pid for pid in made.hosts[1].processes() if b"host" in Path(f"/proc/{pid}/cmdline").read_bytes())
         os.kill(victim, signal.SIGKILL)
-        with pytest.raises(ContractError, match=f"s2 ended by itself, with code -9 .Killed.: see {tmp_path}/s2.log"):
+        with pytest.raises(
+            ContractError, match=f"s2 exited unexpectedly, with code -9 .Killed.: see {tmp_path}/s2.log"
+        ):
             driver.silence(20 * SECOND)
     assert (tmp_path / "s2.log").exists()
 
