@@ -149,6 +149,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The `warnings` that explain why a failure is ignored. They are always printed."""
     server_count: int = 0
     """0 in runs that releases up to 0.7 stored."""
+    reason_code: str = ""
+    """Why the run tested too little, such as `no-write`. docs/reference/results.md lists the codes."""
 
     @property
     def is_complete(self) -> bool:

@@ -9,7 +9,7 @@ from splitbrain.checkers.stats import ERRORS, commonest_errors
 from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.failure import EXCUSED
-from splitbrain.reports.record import NO_PROMISE, Crash, Doubt, Finding, RunRecord
+from splitbrain.reports.record import NO_PROMISE, Crash, Doubt, Finding, Grade, RunRecord
 from splitbrain.reports.scenes import place_of_walk
 from splitbrain.reports.server_record import ServerRecord
 from splitbrain.reports.sites import faults_at_place, place_sentence
@@ -21,7 +21,7 @@ from ..judging.caveats import caveats_of, extent_of
 from ..judging.grades import Observed, beyond, grade_of
 from ..judging.live_check import Watch
 from ..judging.measurement import Measurement
-from ..judging.objections import objection_to
+from ..judging.objections import Objection, objection_to
 from ..judging.played import Played
 from ..judging.stages import Verdicts
 from ..judging.unserved_majority import unserved_majority
@@ -42,7 +42,8 @@ def record_of(
     """All that reports say of a run, once its history was judged; `interrupted` says what ended it before its time."""
     test, played = measured.test, measured.played
     summary, effects = played.summary, played.effects
-    objection = objection_to(measured)
+    found = objection_to(measured)
+    objection = found.graded if found else None
     of_world = played.world.objection
     findings = _counted_findings(measured, judged)
     ignored = tuple(_ignored_failures(measured, judged))
@@ -51,8 +52,9 @@ def record_of(
         findings, summary.liveness, summary.crashes, objection, of_world, interrupted, played.is_overloaded
     )
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
+    reason_code = "" if graded == of_world else _reason_code(graded, found, played)
     outage = unserved_majority(measured)
-    if outage is not None and graded != ("vacuous", outage.sentence):
+    if outage is not None and reason_code != "majority-unavailable":
         warnings = (*warnings, outage.sentence)
     if of_world is not None and graded != of_world:
         warnings = (of_world[1], *warnings)
@@ -92,6 +94,7 @@ def record_of(
         doubts=played.world.doubts if graded == of_world else _doubts(played, interrupted),
         ignored=ignored,
         server_count=servers,
+        reason_code=reason_code,
     )
 
 
@@ -129,6 +132,16 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
         f"the fault model names the group {named}, but the servers are in {others}, so the faults allowed for that "
         "group are not injected; use the same name in both",
     )
+
+
+def _reason_code(graded: tuple[Grade, str], objection: Objection | None, played: Played) -> str:
+    """The code of the objection if that decided the verdict, or else of an inconclusive history."""
+    if objection is not None and graded == objection.graded:
+        return objection.code
+    if graded[0] != "vacuous":
+        return ""
+    has_success = any(each.outcome == "ok" for each in played.history.operations)
+    return "operation-never-succeeded" if has_success else "no-success"
 
 
 def _doubts(played: Played, interrupted: str) -> tuple[Doubt, ...]:

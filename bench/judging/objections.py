@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from itertools import takewhile
-from typing import Final
+from typing import Final, NamedTuple
 
 from splitbrain.checkers.stats import ENOUGH
 from splitbrain.histories.history import History
@@ -39,15 +39,28 @@ NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add"
 """A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
 
 
-def objection_to(run: Measurement) -> tuple[Grade, str] | None:
-    """The grade and the sentence of the first objection that holds; None if the run proves something."""
+class Objection(NamedTuple):
+    """Why a run is inconclusive. `code` is stored as `RunRecord.reason_code`, so do not reword it."""
+
+    grade: Grade
+    code: str
+    sentence: str
+
+    @property
+    def graded(self) -> tuple[Grade, str]:
+        return self.grade, self.sentence
+
+
+def objection_to(run: Measurement) -> Objection | None:
+    """The first objection that holds; None if the run proves something."""
     objection = _first_objection(run)
-    if objection is not None and objection[0] == "vacuous" and (outage := unserved_majority(run)):
-        return "vacuous", outage.sentence  # The system is why so little succeeded, and a longer test would not help.
+    if objection is not None and objection.grade == "vacuous" and (outage := unserved_majority(run)):
+        # The system is why so little succeeded, and a longer test would not help.
+        return Objection("vacuous", "majority-unavailable", outage.sentence)
     return objection
 
 
-def _first_objection(run: Measurement) -> tuple[Grade, str] | None:
+def _first_objection(run: Measurement) -> Objection | None:
     played = run.played
     healed_at = played.summary.healed_at
     is_application = run.system.fault_model.application
@@ -57,15 +70,15 @@ def _first_objection(run: Measurement) -> tuple[Grade, str] | None:
     if healed_at is None or run.is_chosen:
         return None
     if not played.faults and (run.test.faults == "stall" or (run.test.plan and run.test.plan.stalls)):
-        return "inert", NO_STALL
+        return Objection("inert", "no-thread-suspended", NO_STALL)
     objections = TO_APPLICATIONS if is_application else OBJECTIONS
-    return next(((grade, sentence) for grade, objection in objections if (sentence := objection(run))), None)
+    return next((Objection(grade, code, sentence) for grade, code, find in objections if (sentence := find(run))), None)
 
 
 def objection_to_faults(
     history: History, plan: Sequence[Fault], effects: Sequence[Effect], healed_at: int | None = None
-) -> tuple[Grade, str] | None:
-    """The grade of a run whose faults had no effect, or left clients hardly served; None for any other run.
+) -> Objection | None:
+    """The objection to a run whose faults had no effect, or left clients hardly served; None for any other run.
 
     `healed_at` is when all faults were over (nanoseconds). This holds for chosen operations too.
     """
@@ -73,14 +86,15 @@ def objection_to_faults(
         planned = "1 fault was planned, but it" if len(plan) == 1 else f"{len(plan)} faults were planned, but none"
         reason = next((f": {displayed(effect.downgraded)}" for effect in effects if effect.downgraded), "")
         reason = reason or next(map(_site_is_gone, filter(_waits_for_point, plan)), "")
-        return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
+        return Objection("inert", "no-fault-effect", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}")
     under_faults = served(history, effects, healed_at)
     if under_faults is None or not under_faults.hardly:
         return None
-    return "vacuous", (
+    sentence = (
         f"too few operations succeeded under faults ({sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,}, "
         f"in {under_faults.parts} of {PARTS} time slices)"
     )
+    return Objection("vacuous", "few-successes-under-faults", sentence)
 
 
 def _waits_for_point(fault: Fault) -> bool:
@@ -96,11 +110,16 @@ def _site_is_gone(fault: Fault) -> str:
 
 
 def no_write(run: Measurement) -> str:
+    """No write was acknowledged in the whole run."""
+    if run.tested.writes != 0 or run.writes:
+        return ""
+    return "no write was acknowledged: check that the system accepts writes, with --faults none"
+
+
+def no_write_before_recovery(run: Measurement) -> str:
     """No write was acknowledged before the heal, so no fault could have lost one."""
     if run.tested.writes != 0:
         return ""
-    if not run.writes:
-        return "no write was acknowledged: check that the system accepts writes, with --faults none"
     before_heal = [each for each in run.operations if each.invoked < run.end]
     asked, advice = counted(len(before_heal), "operation"), "give the run more --time"
     if before_heal and all(each.outcome == "fail" for each in before_heal):
@@ -197,21 +216,23 @@ def no_chance_of_split_brain(run: Measurement) -> str:
     return ""
 
 
-OBJECTIONS: Final[Sequence[tuple[Grade, Callable[[Measurement], str]]]] = (
-    ("vacuous", no_write),
-    ("vacuous", few_successes),
-    ("vacuous", stopped_serving),
-    ("vacuous", stopped_serving_one_kind),
-    ("inert", no_operation_under_faults),
-    ("vacuous", no_fault_tested),
-    ("vacuous", no_chance_of_split_brain),
+OBJECTIONS: Final[Sequence[tuple[Grade, str, Callable[[Measurement], str]]]] = (
+    ("vacuous", "no-write", no_write),
+    ("vacuous", "no-write-before-recovery", no_write_before_recovery),
+    ("vacuous", "few-successes", few_successes),
+    ("vacuous", "stopped-serving", stopped_serving),
+    ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
+    ("inert", "no-operation-under-faults", no_operation_under_faults),
+    ("vacuous", "no-fault-tested", no_fault_tested),
+    ("vacuous", "no-partition-tested", no_chance_of_split_brain),
 )
 """Each function returns its sentence, or "" if it does not hold. The first one that holds decides."""
-TO_APPLICATIONS: Final[Sequence[tuple[Grade, Callable[[Measurement], str]]]] = (
-    ("vacuous", no_write),
-    ("vacuous", little_work),
-    ("vacuous", stopped_serving),
-    ("vacuous", stopped_serving_one_kind),
-    ("vacuous", no_fault_tested),
+TO_APPLICATIONS: Final[Sequence[tuple[Grade, str, Callable[[Measurement], str]]]] = (
+    ("vacuous", "no-write", no_write),
+    ("vacuous", "no-write-before-recovery", no_write_before_recovery),
+    ("vacuous", "few-successes", little_work),
+    ("vacuous", "stopped-serving", stopped_serving),
+    ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
+    ("vacuous", "no-fault-tested", no_fault_tested),
 )
 """An application need not serve while its only database is away. Its runs test whether it recovers."""

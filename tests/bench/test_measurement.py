@@ -10,7 +10,6 @@ from splitbrain.bench.definition.generators import Repeat, Request
 from splitbrain.bench.definition.workload import Calls, Workload
 from splitbrain.bench.directories.directory import read_results
 from splitbrain.bench.judging.leaders import Leaders
-from splitbrain.bench.judging.objections import NO_SPLIT_BRAIN, UNTESTED
 from splitbrain.bench.judging.writes import acknowledged_writes
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models.registers import register
@@ -147,20 +146,28 @@ def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
 def test_a_store_in_which_no_write_succeeds_is_vacuous() -> None:
     record = run(Test(system=f"{__name__}:read_only", seed=1, faults="none", operations=10)).record
     assert record.grade == "vacuous"
-    assert record.sentence.startswith("no write was acknowledged: ")
+    assert record.reason_code == "no-write"
     assert record.sentence.endswith(' × "no response within 1 s"')
+
+
+def test_the_reason_code_is_that_of_the_reason_that_decides() -> None:
+    """No write was acknowledged here either, but the history's own reason comes first."""
+    record = run(Test(system=f"{__name__}:read_only", seed=1, faults="none", operations=200, time="100s")).record
+    assert record.objection is not None
+    assert (record.grade, record.reason_code) == ("vacuous", "operation-never-succeeded")
 
 
 def test_a_run_that_is_too_short_for_a_write_is_vacuous() -> None:
     record = run(Test(system="raft", seed=1, time=MILLISECOND, faults="none")).record
     assert record.grade == "vacuous"
-    assert "give the run more --time" in record.sentence
+    assert record.reason_code == "no-write-before-recovery"
+    assert "--time" in record.sentence
 
 
 def test_a_fault_that_meets_no_operation_is_inert() -> None:
     record = run(Test(system="raft", seed=1, schedule=[kill("one", 1, 20_000)])).record
     assert record.grade == "inert"
-    assert record.sentence.startswith("no operation ran while a fault was active")
+    assert record.reason_code == "no-operation-under-faults"
 
 
 def test_a_workload_without_writes_counts_answers() -> None:
@@ -248,7 +255,7 @@ def test_partitions_during_which_nothing_succeeded_are_no_pass() -> None:
     cuts = [Fault(family="partition", shape="isolate-fully", on="all", at=at, lasts="200ms") for at in ("1s", "2s")]
     record = run("raft", bug="reads-locally", seed=2, faults=cuts, timeout="100ms").record
     assert (record.grade, record.tested.succeeded_during_faults) == ("vacuous", 0)
-    assert record.objection == ("vacuous", NO_SPLIT_BRAIN.format(families="2 partition"))
+    assert (record.reason_code, record.tested.episodes) == ("no-partition-tested", {"partition": 2})
 
 
 def test_a_fault_after_the_heal_counts_as_tested() -> None:
@@ -308,7 +315,7 @@ TIRING = System(
 def test_a_system_that_stops_serving_one_kind_or_one_key_does_not_pass(bug: str, dead: str) -> None:
     assert run(TIRING, faults="none", operations=300)
     result = run(TIRING, bug=bug, faults="none", operations=300)
-    assert result.grade == "vacuous"
+    assert (result.grade, result.record.reason_code) == ("vacuous", "partly-stopped-serving")
     assert dead in result.record.sentence
 
 
@@ -322,7 +329,7 @@ def test_a_fault_after_the_heal_does_not_make_up_for_faults_that_turned_all_clie
     record = run("raft", seed=1, faults=faults).record
     assert record.effects[1].count
     assert record.grade == "vacuous"
-    assert record.objection == ("vacuous", UNTESTED.format(families="1 pause"))
+    assert (record.reason_code, record.tested.episodes) == ("no-fault-tested", {"pause": 1})
 
 
 def test_writes_after_a_permanent_crash_are_counted_apart():

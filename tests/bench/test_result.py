@@ -37,7 +37,7 @@ VALID, INVALID, UNKNOWN = (verdict(validity) for validity in (Validity.VALID, Va
 
 def grade_run(history, verdicts, findings, liveness, plan, effects, healed_at=None) -> tuple[str, str]:
     objection = objection_to_faults(history, plan, effects, healed_at)
-    return grade_of(history, verdicts, Observed(findings, liveness, objection=objection))
+    return grade_of(history, verdicts, Observed(findings, liveness, objection=objection and objection.graded))
 
 
 def test_a_valid_run() -> None:
@@ -53,7 +53,8 @@ def test_a_run_in_which_nothing_succeeded_under_faults_is_vacuous() -> None:
     hit = (Effect(unit=0, family="kill", count=1, started=50, stopped=90),)
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=100)
     assert grade == "vacuous"
-    assert sentence.startswith("too few operations succeeded under faults (0 of 50,")
+    assert objection_to_faults(history(*outcomes), PLAN, hit, 100) == (grade, "few-successes-under-faults", sentence)
+    assert "(0 of 50," in sentence
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=150)
     assert (grade, sentence) == ("valid", "it is valid")
 

@@ -156,7 +156,7 @@ def belongs_to(part: Part, others: Sequence[Part]) -> bool:
 def anomaly_of(group: Group) -> Origin:
     """Equal for groups that differ only in the operation that shows the failure, such as `get` or `cas`."""
     origin = group.symptom.origin
-    if not group.failed:
+    if not (group.failed or group.examples[0].reason_code):
         return Origin(origin.finder, group.name)
     return Origin(LIVENESS) if origin.finder == LIVENESS else origin
 

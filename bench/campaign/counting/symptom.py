@@ -26,8 +26,8 @@ class Symptom:
 
     @classmethod
     def of(cls, row: Row) -> "Symptom":
-        origin = row.origin or legacy.origin_of(row.cause, row.sentence, row.found_by)
-        operation = row.failed_operation if row.origin else legacy.operation_of(row.cause)
+        origin = row.group_origin or legacy.origin_of(row.cause, row.sentence, row.found_by)
+        operation = row.failed_operation if row.group_origin else legacy.operation_of(row.cause)
         return cls(row.system, row.bug, origin, operation, row.place, row.cause, row.formerly)
 
     @property

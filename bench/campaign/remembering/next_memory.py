@@ -117,7 +117,7 @@ class Remembering:
             place=row.place,
             formerly=row.formerly,
             failure=row.key,
-            origin=row.origin,
+            origin=row.group_origin,
             failed_at=row.failed_at,
             name=row.name,
             sentence=row.sentence,

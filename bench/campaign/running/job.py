@@ -287,6 +287,7 @@ def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
         assertions=record.assertions,
         run_warnings=record.warnings,
         doubts=record.doubts,
+        reason_code=record.reason_code,
         ignored=record.ignored,
         sites=sites,
         plan=None if passed else result.test.plan,

@@ -105,6 +105,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     """The name and address of the Dask worker that ran it."""
     doubts: tuple[Doubt, ...] = ()
     ignored: tuple[str, ...] = ()
+    reason_code: str = ""
     """As in `RunRecord`."""
 
     def as_run(self, planned: Test) -> Test:
@@ -121,6 +122,11 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     def name(self) -> str:
         """The name of its failure, or the reason why it has no verdict."""
         return self.failure or legacy.name_of(self.cause, self.found_by)
+
+    @property
+    def group_origin(self) -> Origin | None:
+        """The origin by which runs are grouped: that of the failure, or the reason code of an inconclusive run."""
+        return Origin(self.grade, self.reason_code) if self.reason_code else self.origin
 
     @property
     def place(self) -> str:

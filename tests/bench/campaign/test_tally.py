@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from splitbrain.bench.campaign.counting.causes import causes_of
 from splitbrain.bench.campaign.counting.symptom import Symptom
 from splitbrain.bench.campaign.counting.tally import Tally
 from splitbrain.bench.campaign.running.row import Row
@@ -122,3 +123,19 @@ def test_a_cause_is_still_known_by_its_former_wording() -> None:
             assert (group.known, group.new, tally.failures) == (True, False, 0), known
             tally.add(row(2, cause=f"{cause.partition(':')[0]}: another way to break it"))
             assert tally.failures == 1
+
+
+def test_inconclusive_runs_are_grouped_by_reason_code() -> None:
+    tally = Tally()
+    for seed, (code, text) in enumerate([("no-write", "one"), ("no-write", "two"), ("few-successes", "one")]):
+        tally.add(replace(row(seed, "vacuous", f"vacuous: {text}"), reason_code=code))
+    groups = causes_of(tally, lambda _: None)
+    assert [(each.symptom.origin.reason, each.count) for each in groups] == [("no-write", 2), ("few-successes", 1)]
+
+
+def test_a_run_with_a_reason_code_matches_known_patterns_and_campaigns_without_codes() -> None:
+    stored = row(0, "inert", "inert: … faults were planned, and not one had an effect")
+    today = row(1, "inert", "inert: … faults were planned, but none had an effect")
+    tally = Tally(before=Symptom.of(stored).keys, known=[stored.cause])
+    group = tally.add(replace(today, reason_code="no-fault-effect"))
+    assert (group.known, group.is_old) == (True, True)

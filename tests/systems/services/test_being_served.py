@@ -42,12 +42,13 @@ def test_the_clients_of_a_crashed_server_need_not_be_served() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "reason"),
-    [("stops_early", "only 4 of 100 operations"), ("stops_late", "the system stopped serving"), ("seldom", "only ")],
+    [("stops_early", "few-successes"), ("stops_late", "stopped-serving"), ("seldom", "few-successes")],
 )
 def test_a_service_that_stops_answering_does_not_pass_without_faults(name: str, reason: str) -> None:
     record = run(f"echo_services:{name}", seed=2, faults="none", operations=100, time="60s").record
     assert record.grade == "vacuous"
-    assert record.sentence.startswith(reason)
+    assert record.reason_code == reason
+    assert name != "stops_early" or record.tested.succeeded == 4
     assert record.sentence.endswith(' × "no response within 1 s"')
 
 
