@@ -16,6 +16,7 @@ from splitbrain.errors import ContractError
 from splitbrain.reports.cause import alike
 from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import cause, cause_formerly, first_sign
+from splitbrain.reports.legacy import released_wording
 from splitbrain.reports.sites import RunSites
 from splitbrain.support.processor_time import processor_time
 from splitbrain.support.tracebacks import line_of
@@ -249,7 +250,7 @@ def without_result(job: Job, grade: str, sentence: str) -> Row:
         servers=test.servers,
         seed=test.seed,
         grade=grade,
-        cause=f"{grade}: {alike(sentence)}",
+        cause=f"{grade}: {alike(released_wording(sentence))}",
         sentence=sentence,
         command=command(test),
         plan=test.plan,
