@@ -18,6 +18,7 @@ _PHRASES: Final = (
     (r"the operation before was not done", "the previous operation did not complete"),
     (r"not the links of", "excluding the links of"),
     (r"^(one|\d+% of the) answer", r"\1 response"),
+    (r"\((?:mute|deaf|deaf-clients|deaf-fully)\)", "(one way)"),
 )
 
 _SIDES: Final = re.compile(r"^([^,;→()]+ \| [^,;→()]+?)(?: \([\w-]+\))?(?=;| \(|$)")
@@ -31,10 +32,13 @@ def displayed(detail: str) -> str:
     "instead of kill, since the system cannot survive losing s1's memory now"
     >>> displayed("s1 | s2 vs (isolate)")
     '{s1} / {s2, vs}'
+    >>> displayed("s1 → c0 s2 (mute)")
+    's1 → c0 s2 (one way)'
     """
+    detail = _SIDES.sub(_as_sets, detail)
     for recorded, shown in _PHRASES:
         detail = re.sub(recorded, shown, detail)
-    return _SIDES.sub(_as_sets, detail)
+    return detail
 
 
 def _as_sets(sides: re.Match[str]) -> str:

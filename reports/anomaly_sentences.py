@@ -20,6 +20,9 @@ from .words import answer, either, name, noun, request, show
 LONGEST_TEXT: Final = 2_000
 """Up to how many characters a value is searched for what was appended twice."""
 
+LONGEST_EXPECTED: Final = 60
+"""A longer list of allowed results is left out of a sentence that names the conflicting operation."""
+
 
 def headline(case: Case) -> str:
     """One sentence that says what is wrong."""
@@ -61,19 +64,19 @@ def _refused_yet_visible(case: Case) -> Iterator[str]:
             if len(attempts) == 1:
                 (only,) = attempts
                 yield (
-                    f"{found}, although the only operation that {verb}, {_whose(only, reader)}, "
+                    f"{found}, but the only operation that {verb}, {_whose(only, reader)}, "
                     f"{_refusal(only)}{_at(case, only)}"
                 )
             else:
-                yield f"{found}, although every operation that {verb} failed"
+                yield f"{found}, but every operation that {verb} failed"
 
 
 def _explained_by_refusal(case: Case) -> Iterator[str]:
     if case.culprit is not None and len(case.refusals) == 1:
         (write,) = case.refusals
         yield (
-            f"{_did(case, case.culprit)}, which is possible if {_whose(write, case.culprit)} took effect, "
-            f"although it was reported as failed{_at(case, write)}"
+            f"{_did(case, case.culprit)}, which is possible if {_whose(write, case.culprit)} took effect "
+            f"(reported as failed{_at(case, write)})"
         )
 
 
@@ -111,10 +114,7 @@ def _overwritten(case: Case) -> Iterator[str]:
             if replaced is None or replaced.value == value or not newer.precedes(reader):
                 continue
             if all(writer.precedes(newer) or reader.precedes(writer) for writer in writers):
-                yield (
-                    f"{_did(case, reader)}, although {_whose(newer, reader)} had been acknowledged{_at(case, newer)} "
-                    f"and {_nothing_wrote(case, value, newer, reader)}"
-                )
+                yield f"{_with_expected(case, reader)} ({_acknowledged(case, newer)})"
 
 
 def _seen_replaced(case: Case) -> Iterator[str]:
@@ -125,15 +125,12 @@ def _seen_replaced(case: Case) -> Iterator[str]:
             if newer == value or not other.precedes(reader):
                 continue
             if all(writer.precedes(other) or reader.precedes(writer) for writer in writers):
-                yield (
-                    f"{_did(case, reader)} after {_did(case, other)}, "
-                    f"although {_nothing_wrote(case, value, other, reader)}"
-                )
+                yield f"{_with_expected(case, reader)} (earlier: {_did(case, other)})"
             for older, before in _observations(case):
                 if before == value and older.precedes(other) and len(writers) == 1:
                     yield (
-                        f"{_did(case, reader)}, although {_did(case, older)} and then {_did(case, other)}: "
-                        f"{show(value, 40)} had been overwritten, and {_only_one_writes(case, value)}"
+                        f"{_with_expected(case, reader)} (earlier: {_did(case, older)}, then {_did(case, other)}); "
+                        f"{_only_one_writes(case, value)}"
                     )
 
 
@@ -146,10 +143,7 @@ def _lost_append(case: Case) -> Iterator[str]:
             if not isinstance(piece, str) or not isinstance(value, str) or piece in value:
                 continue
             if append.precedes(reader) and all(put.precedes(append) for put in puts):
-                yield (
-                    f"{_did(case, reader)}, although {_whose(append, reader)} had been acknowledged"
-                    f"{_at(case, append)} and no put followed it"
-                )
+                yield f"{_with_expected(case, reader)} ({_acknowledged(case, append)})"
 
 
 def _skipped_by_chain(case: Case) -> Iterator[str]:
@@ -157,7 +151,7 @@ def _skipped_by_chain(case: Case) -> Iterator[str]:
     if culprit is not None and (found := skipped_write(culprit, case.operations, case.scope)):
         start, write = found
         yield (
-            f"{_did(case, culprit)}, although {_whose(write, culprit)} had been acknowledged{_at(case, write)}; "
+            f"{_did(case, culprit)} ({_acknowledged(case, write)}); "
             f"the replaced value derives from the older {noun(start, 40)}"
         )
 
@@ -172,11 +166,11 @@ def _swapped_twice(case: Case) -> Iterator[str]:
             writers = case.may_install(old.value)
             if len(writers) > 1 or (writers and old.value is None):
                 continue
-            why = _only_one_writes(case, old.value) if writers else "it was never written"
+            why = _only_one_writes(case, old.value) if writers else f"no operation writes {show(old.value, 40)}"
             yield (
                 f"process {first.process} and process {second.process} both succeeded in replacing"
                 f"{_of_key(case, ' ', ' =')} {show(old.value, 40)} ({request(first, 40)}{_at(case, first)}, "
-                f"{request(second, 40)}{_at(case, second)}), although {why}"
+                f"{request(second, 40)}{_at(case, second)}), but {why}"
             )
 
 
@@ -201,10 +195,7 @@ def _appended_twice(case: Case) -> Iterator[str]:
             sources = [o for o in case.scope if o.f == "append" and o.input == piece]
             twice = value.count(piece) > 1 and len(sources) == 1
             if twice and not can_be_composed(value, case.scope, piece):
-                yield (
-                    f"{_did(case, reader)}, which contains {show(piece, 40)} more than once, "
-                    "although only one operation appends it"
-                )
+                yield f"{_did(case, reader)} (duplicate: {show(piece, 40)}, appended once)"
 
 
 def _another_total(case: Case) -> Iterator[str]:
@@ -215,8 +206,8 @@ def _another_total(case: Case) -> Iterator[str]:
         there = _total(other) if other.input == case.culprit.input else None
         if there is not None and there != found and (found > there) == (case.anomaly == "money appeared"):
             yield (
-                f"{_did(case, case.culprit)}, a total of {found}, although process {other.process} read a total of "
-                f"{there}{_at(case, other)}"
+                f"{_did(case, case.culprit)}, a total of {found} (process {other.process} read a total of "
+                f"{there}{_at(case, other)})"
             )
 
 
@@ -329,19 +320,19 @@ def _refusal(operation: Operation) -> str:
     return "failed" if operation.outcome == "fail" else "reported a mismatch"
 
 
-def _nothing_wrote(case: Case, value: Value, after: Operation, until: Operation) -> str:
-    """To be said where what may have written the value precedes `after`, or is preceded by `until`."""
-    attempts = case.try_to_install(value)
-    if not attempts:
-        return "the key was never cleared" if value is None else f"{show(value, 40)} was never written"
-    when = "in between" if any(until.precedes(attempt) for attempt in attempts) else "after it"
-    if any(not attempt.precedes(after) and not until.precedes(attempt) for attempt in attempts):
-        return f"nothing wrote {show(value, 40)} {when}, except failed operations"
-    return f"nothing wrote {show(value, 40)} {when}"
+def _with_expected(case: Case, reader: Operation) -> str:
+    """For example `process 3 read x = 4 at 1.204 s, expected 7`. Only the culprit's allowed results are known."""
+    expected = either(case.answers) if case.answers and reader is case.culprit and reader.f != "cas" else ""
+    return _did(case, reader) + (f", expected {expected}" if 0 < len(expected) <= LONGEST_EXPECTED else "")
+
+
+def _acknowledged(case: Case, write: Operation) -> str:
+    return f"already acknowledged: {noun(write, 40)} by process {write.process}{_at(case, write)}"
 
 
 def _only_one_writes(case: Case, value: Value) -> str:
-    return "only one operation writes it" + (" without failing" if len(case.try_to_install(value)) > 1 else "")
+    has_failed_writers = len(case.try_to_install(value)) > 1
+    return f"only one operation writes {show(value, 40)}" + (" without failing" if has_failed_writers else "")
 
 
 def _whose(operation: Operation, reader: Operation) -> str:

@@ -16,8 +16,8 @@ def element_missing(case: Case) -> Iterator[str]:
         for add in adds:
             if found is not None and _key(add.input) not in found and add.precedes(reader):
                 yield (
-                    f"process {reader.process} read{_of(case)} without {show(add.input, 40)}{_at(case, reader)}, "
-                    f"although process {add.process} had successfully added it{_at(case, add)}"
+                    f"process {reader.process} read{_of(case)} without {show(add.input, 40)}{_at(case, reader)} "
+                    f"(already added by process {add.process}{_at(case, add)})"
                 )
 
 
@@ -44,7 +44,7 @@ def taken_twice(case: Case) -> Iterator[str]:
                 yield (
                     f"process {one.process} and process {other.process} both dequeued {show(one.output, 40)}"
                     f"{_of(case, ' from ')} ({_at(case, one)[1:]}, {_at(case, other)[1:]}), "
-                    "although it was enqueued only once"
+                    "but it was enqueued only once"
                 )
 
 
@@ -56,8 +56,8 @@ def popped_twice(case: Case) -> Iterator[str]:
     for first in _answered(case, "pop"):
         if first is not second and _got(first, second.output) and pushes == 1:
             yield (
-                f"process {second.process} popped {show(second.output, 40)}{_of(case, ' from ')}{_at(case, second)}, "
-                f"although it was pushed only once and process {first.process} popped it{_at(case, first)}"
+                f"process {second.process} popped {show(second.output, 40)}{_of(case, ' from ')}{_at(case, second)} "
+                f"(pushed once, also popped by process {first.process}{_at(case, first)})"
             )
 
 
@@ -72,12 +72,11 @@ def overtaken(case: Case) -> Iterator[str]:
                 if unsure or not all(taker.precedes(each) for each in takers):
                     continue
                 again = sum(each.f == "enqueue" and _key(each.input) == _key(second.input) for each in case.scope)
-                later = "was dequeued only later" if takers else "was never dequeued"
+                later = "dequeued later" if takers else "never dequeued"
                 if again == 1:
                     yield (
                         f"process {taker.process} dequeued {show(second.input, 40)}{_of(case, ' from ')}"
-                        f"{_at(case, taker)}, although {show(first.input, 40)} had been enqueued before it "
-                        f"and {later}"
+                        f"{_at(case, taker)} (skipped {show(first.input, 40)}: enqueued earlier, {later})"
                     )
 
 
@@ -90,9 +89,8 @@ def went_back(case: Case) -> Iterator[str]:
         for earlier in reads:
             if earlier.precedes(later) and _number(later) < _number(earlier):
                 yield (
-                    f"process {later.process} read{_of(case, ' ', ' =')} {later.output}{_at(case, later)}, although "
-                    f"process {earlier.process} had already read {earlier.output}{_at(case, earlier)} "
-                    "and nothing decreased it"
+                    f"process {later.process} read{_of(case, ' ', ' =')} {later.output}{_at(case, later)}, "
+                    f"expected at least {earlier.output} (read by process {earlier.process}{_at(case, earlier)})"
                 )
 
 
@@ -106,8 +104,8 @@ def held_by_two(case: Case) -> Iterator[str]:
             own = [each for each in case.scope if each.f == "release" and each.process == first.process]
             if not any(first.call < each.call < (second.return_ or 0) for each in own):
                 yield (
-                    f"process {second.process} acquired the lock{_at(case, second)}, although process {first.process} "
-                    f"had acquired it{_at(case, first)} and had not started to release it"
+                    f"process {second.process} acquired the lock{_at(case, second)} "
+                    f"(still held: acquired by process {first.process}{_at(case, first)})"
                 )
 
 

@@ -23,7 +23,12 @@ from .words import OK, answer, clipped, counted, either, keyed_request, name, pl
 HANDOUT: Final = "handout"
 """The name of the invariant under which a run records a demand of a lab case that was not met."""
 
-_STORED_RESPONSES: Final = {OK: "done", "failed": "refused", "no response": "no answer"}
+_STORED_RESPONSES: Final = {
+    OK: "done",
+    "failed": "refused",
+    "no response": "no answer",
+    "mismatch": "found another value",
+}
 """The released values of the JSON field `answered`, for the responses that are displayed differently."""
 
 _AT: Final = r"at (?:[\d.]+ s\b|(?:time|event) -?\d+(?:\.\d+)?|\d\d:[\d:]+\.\d+)"
@@ -57,9 +62,11 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def expected(self) -> str:
         """A line with the allowed responses; "" if they are unknown, or in `sentence` already."""
-        if not self.allowed or self.sentence.endswith(either(self.allowed)):
+        if not self.allowed:
             return ""
-        return f"Expected: {either(self.allowed)}"
+        allowed = either(self.allowed)
+        is_stated = self.sentence.endswith(allowed) or f", expected {allowed} (" in self.sentence
+        return "" if is_stated else f"Expected: {allowed}"
 
     @property
     def response(self) -> str | None:

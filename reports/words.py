@@ -167,7 +167,7 @@ def noun(operation: Operation, limit: int = 60) -> str:
 
 
 def answer(operation: Operation, limit: int = 60) -> str:
-    """The response as displayed: a value, `ok`, `failed`, `found another value` or `no response`."""
+    """The response as displayed: a value, `ok`, `failed`, `mismatch` or `no response`."""
     if operation.outcome == "info" or is_timed_out(operation):
         return "no response"
     if operation.outcome == "fail":
@@ -176,7 +176,7 @@ def answer(operation: Operation, limit: int = 60) -> str:
         found = (f"{key} = {value}" for f, key, value in _steps(operation.output) if f in ("read", "scan"))
         return plain(", ".join(found) or OK, limit)
     if operation.f == "cas" and isinstance(operation.output, bool):
-        return OK if operation.output else "found another value"
+        return OK if operation.output else "mismatch"
     if operation.f in ("create", "put-if", "delete-if") and isinstance(operation.output, bool):
         return OK if operation.output else "condition not met"
     if operation.output is None and operation.f not in (*READS, "dequeue", "pop"):

@@ -93,7 +93,7 @@ def test_1_for_a_history_that_is_not_linearizable(capsys: pytest.CaptureFixture[
     assert splitbrain("check", history("h.jsonl", INVALID)) == 1
     out = capsys.readouterr().out
     assert out.startswith("INVALID  h.jsonl  ")
-    assert "the write of 1 by process 0 had been acknowledged" in out
+    assert "already acknowledged: write of 1 by process 0" in out
 
 
 def test_1_for_a_planted_bug_and_the_command_shows_it_again(capsys: pytest.CaptureFixture[str]) -> None:

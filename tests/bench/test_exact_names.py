@@ -98,7 +98,7 @@ def test_the_refused_write_is_in_the_sentence_the_evidence_and_the_story() -> No
     history = build(REFUSED)
     verdict = judged(history)
     sentence, _, row, _ = explain(verdict, history, 0)
-    assert sentence.endswith("140 → 157 by process 1 took effect, although it was reported as failed at 0.040 s")
+    assert sentence.endswith("140 → 157 by process 1 took effect (reported as failed at 0.040 s)")
     assert row.endswith("would explain the result if it took effect")
     trace = trace_of_history(JudgedRun(record(findings=()), history, [verdict]))
     assert {each.operation for each in trace.key_events} == {0, 1, 2}

@@ -23,8 +23,7 @@ def test_stale_read() -> None:
         (3, "read", None, 4, "ok", 1000, 1200),
     ]
     assert headline(steps, "stale read") == (
-        "process 3 read x = 4 at 1.200 s, although the write of 7 by process 2 had been acknowledged at 0.950 s "
-        "and nothing wrote 4 after it"
+        "process 3 read x = 4 at 1.200 s (already acknowledged: write of 7 by process 2 at 0.950 s)"
     )
 
 
@@ -47,22 +46,22 @@ def test_a_write_that_a_chain_of_compare_and_sets_skipped_is_named() -> None:
         (2, "cas", (4, 5), True, "ok", 700, 800),
     ]
     assert headline(steps, "not linearizable") == (
-        "process 2 replaced x = 4 with 5 at 0.800 s, although the write of 3 by process 1 had been acknowledged at "
-        "0.500 s; the replaced value derives from the older write of 2"
+        "process 2 replaced x = 4 with 5 at 0.800 s (already acknowledged: write of 3 by process 1 at 0.500 s); "
+        "the replaced value derives from the older write of 2"
     )
     for value in (2, 4):
         other_source: Step = (4, "write", value, None, "info", 750, None)
         assert "derives" not in headline([*steps, other_source], "not linearizable", [0, 1, 2, 3])
 
 
-def test_a_refused_write_is_not_forgotten() -> None:
+def test_a_refused_write_does_not_explain_a_stale_read() -> None:
     steps: list[Step] = [
         (1, "write", 4, None, "ok", 100, 200),
         (2, "write", 7, None, "ok", 300, 950),
         (4, "write", 4, None, "fail", 960, 970),
         (3, "read", None, 4, "ok", 1000, 1200),
     ]
-    assert headline(steps, "stale read", [0, 1, 3]).endswith("nothing wrote 4 after it, except failed operations")
+    assert headline(steps, "stale read", [0, 1, 3]).endswith("acknowledged: write of 7 by process 2 at 0.950 s)")
 
 
 def test_stale_after_another_read() -> None:
@@ -73,7 +72,7 @@ def test_stale_after_another_read() -> None:
         (3, "read", None, 4, "ok", 400, 500),
     ]
     assert headline(steps, "stale read") == (
-        "process 3 read x = 4 at 0.500 s after process 2 read x = 7 at 0.300 s, although nothing wrote 4 after it"
+        "process 3 read x = 4 at 0.500 s (earlier: process 2 read x = 7 at 0.300 s)"
     )
 
 
@@ -86,8 +85,8 @@ def test_a_value_seen_again_after_it_was_replaced() -> None:
         (3, "read", None, 4, "ok", 500, 600),
     ]
     assert headline(steps, "stale read") == (
-        "process 3 read x = 4 at 0.600 s, although process 2 read x = 4 at 0.200 s and then process 2 read x = 7 "
-        "at 0.400 s: 4 had been overwritten, and only one operation writes it"
+        "process 3 read x = 4 at 0.600 s (earlier: process 2 read x = 4 at 0.200 s, then process 2 read x = 7 "
+        "at 0.400 s); only one operation writes 4"
     )
 
 
@@ -110,7 +109,7 @@ def test_read_before_its_write() -> None:
 def test_refused_yet_visible(outcome: Outcome, output: Value, said: str) -> None:
     steps: list[Step] = [(0, "cas", (4, 9), output, outcome, 0, 50), (1, "read", None, 9, "ok", 100, 200)]
     assert headline(steps, "refused, yet visible") == (
-        "process 1 read x = 9 at 0.200 s, although the only operation that writes 9, "
+        "process 1 read x = 9 at 0.200 s, but the only operation that writes 9, "
         f"the compare-and-set of 4 → 9 by process 0, {said} at 0.050 s"
     )
 
@@ -123,7 +122,7 @@ def test_two_successful_compare_and_sets_of_one_value() -> None:
     ]
     assert headline(steps, "two successful compare-and-sets of one value") == (
         "process 1 and process 2 both succeeded in replacing x = 4 (compare-and-set 4 → 5 at 0.200 s, "
-        "compare-and-set 4 → 6 at 0.250 s), although only one operation writes it"
+        "compare-and-set 4 → 6 at 0.250 s), but only one operation writes 4"
     )
 
 
@@ -134,7 +133,7 @@ def test_duplicate_append() -> None:
         (2, "get", None, "aba", "ok", 100, 200),
     ]
     assert headline(steps, "duplicate append") == (
-        'process 2 read x = "aba" at 0.200 s, which contains "a" more than once, although only one operation appends it'
+        'process 2 read x = "aba" at 0.200 s (duplicate: "a", appended once)'
     )
 
 
@@ -154,8 +153,7 @@ def test_an_append_that_returns_the_value_is_an_observer() -> None:
         (1, "append", "7 ", "5 5 7 ", "ok", 60, 90),
     ]
     assert headline(steps, "not linearizable") == (
-        'process 1 appended "7 " and got x = "5 5 7 " at 0.090 s, which contains "5 " more than once, '
-        "although only one operation appends it"
+        'process 1 appended "7 " and got x = "5 5 7 " at 0.090 s (duplicate: "5 ", appended once)'
     )
 
 
@@ -166,7 +164,7 @@ def test_a_refused_append_that_is_visible() -> None:
         (2, "get", None, "ab", "ok", 100, 200),
     ]
     assert headline(steps, "refused, yet visible") == (
-        'process 2 read x = "ab" at 0.200 s, which contains "b", although the only operation that appends "b", '
+        'process 2 read x = "ab" at 0.200 s, which contains "b", but the only operation that appends "b", '
         'the append of "b" by process 1, failed at 0.090 s'
     )
 
@@ -178,7 +176,7 @@ def test_the_totals_of_a_bank_are_named(found: int) -> None:
         check(history, "bank")
         .explain()
         .splitlines()[0]
-        .endswith(f"a total of {10 + found}, although process 0 read a total of 20 at 0.100 s")
+        .endswith(f"a total of {10 + found} (process 0 read a total of 20 at 0.100 s)")
     )
 
 
@@ -189,8 +187,7 @@ def test_lost_append() -> None:
         (2, "get", None, "a", "ok", 100, 200),
     ]
     assert headline(steps, "lost write") == (
-        'process 2 read x = "a" at 0.200 s, although the append of "b" by process 1 had been acknowledged at 0.090 s '
-        "and no put followed it"
+        'process 2 read x = "a" at 0.200 s (already acknowledged: append of "b" by process 1 at 0.090 s)'
     )
 
 
@@ -269,3 +266,8 @@ def test_faults_that_were_active_meanwhile() -> None:
     assert explain(judge(early, "value nobody wrote", [0, 1]), early, 0)[-1] == (
         "No fault was active between 0.050 s and 0.200 s."
     )
+
+
+def test_a_stale_read_states_the_expected_value() -> None:
+    history = build([(0, "write", 1, None, "ok", 0, 100), (1, "read", None, None, "ok", 200, 300)])
+    assert "null at 0.300 s, expected 1 (already acknowledged: write of 1" in check(history, "register").explain()

@@ -28,7 +28,7 @@ def said(name: str, *steps: Step) -> str:
         (
             "set",
             [("add", 1, None), ("read", None, ())],
-            "process 1 read x without 1 at 0.003 s, although process 0 had successfully added it at 0.001 s",
+            "process 1 read x without 1 at 0.003 s (already added by process 0 at 0.001 s)",
         ),
         (
             "set",
@@ -43,31 +43,27 @@ def said(name: str, *steps: Step) -> str:
         (
             "queue",
             [("enqueue", 1, None), ("dequeue", None, 1), ("dequeue", None, 1)],
-            "process 2 and process 1 both dequeued 1 from x (at 0.005 s, at 0.003 s), "
-            "although it was enqueued only once",
+            "process 2 and process 1 both dequeued 1 from x (at 0.005 s, at 0.003 s), but it was enqueued only once",
         ),
         (
             "queue",
             [("enqueue", 1, None), ("enqueue", 2, None), ("dequeue", None, 2), ("dequeue", None, 1)],
-            "process 2 dequeued 2 from x at 0.005 s, although 1 had been enqueued before it "
-            "and was dequeued only later",
+            "process 2 dequeued 2 from x at 0.005 s (skipped 1: enqueued earlier, dequeued later)",
         ),
         (
             "queue",
             [("enqueue", 1, None), ("enqueue", 2, None), ("dequeue", None, 2)],
-            "process 2 dequeued 2 from x at 0.005 s, although 1 had been enqueued before it and was never dequeued",
+            "process 2 dequeued 2 from x at 0.005 s (skipped 1: enqueued earlier, never dequeued)",
         ),
         (
             "counter",
             [("inc", None, "?"), ("read", None, 1), ("read", None, 0)],
-            "process 2 read x = 0 at 0.005 s, although process 1 had already read 1 at 0.003 s "
-            "and nothing decreased it",
+            "process 2 read x = 0 at 0.005 s, expected at least 1 (read by process 1 at 0.003 s)",
         ),
         (
             "mutex",
             [("acquire", None, None), ("acquire", None, None)],
-            "process 1 acquired the lock at 0.003 s, although process 0 had acquired it at 0.001 s "
-            "and had not started to release it",
+            "process 1 acquired the lock at 0.003 s (still held: acquired by process 0 at 0.001 s)",
         ),
     ],
 )

@@ -87,48 +87,37 @@ SEES = r"process (\d+) (?:read|replaced) x = (\w+)(?: with \w+)? at ([\d.]+) s"
 
 
 def is_overwritten(history: History, text: str) -> bool:
-    said = re.fullmatch(
-        SEES + r", although (?:its own|the) (.+?)(?: by process (\d+))? had been acknowledged at ([\d.]+) s "
-        r"and nothing (ever )?wrote \w+(?: after it)?( in between)?(, except failed operations)?",
-        text,
-    )
+    said = re.fullmatch(SEES + r" \(already acknowledged: (.+?) by process (\d+) at ([\d.]+) s\)", text)
     if not said:
         return False
-    process, value, time, what, other, then, ever, between, refused = said.groups()
-    reader, newer = at(history, process, time), at(history, other or process, then)
+    process, value, time, what, other, then = said.groups()
+    reader, newer = at(history, process, time), at(history, other, then)
     assert saw(reader) == value
     assert newer.outcome == "ok"
     assert newer.precedes(reader)
     assert not what.endswith(f" {value}")
     assert newer.f == "write" or newer.output is True
-    again = writers(history, value, refused=not refused)
-    assert all(writer.precedes(newer) or (between and reader.precedes(writer)) for writer in again)
-    assert not ever or not again
+    again = writers(history, value, refused=False)
+    assert all(writer.precedes(newer) or reader.precedes(writer) for writer in again)
     return True
 
 
 def is_seen_replaced(history: History, text: str) -> bool:
-    said = re.fullmatch(
-        SEES + " after " + SEES + r", although nothing (ever )?wrote \w+(?: after it)?( in between)?"
-        r"(, except failed operations)?",
-        text,
-    )
+    said = re.fullmatch(SEES + r" \(earlier: " + SEES + r"\)", text)
     if not said:
         return False
     reader, other = at(history, said[1], said[3]), at(history, said[4], said[6])
     assert (saw(reader), saw(other)) == (said[2], said[5])
     assert said[2] != said[5]
     assert other.precedes(reader)
-    again = writers(history, said[2], refused=not said[9])
-    assert all(writer.precedes(other) or (said[8] and reader.precedes(writer)) for writer in again)
-    assert not said[7] or not again
+    again = writers(history, said[2], refused=False)
+    assert all(writer.precedes(other) or reader.precedes(writer) for writer in again)
     return True
 
 
 def is_seen_again(history: History, text: str) -> bool:
     said = re.fullmatch(
-        SEES + ", although " + SEES + " and then " + SEES + r": (\w+) had been overwritten, and only one operation "
-        r"writes it( without failing)?",
+        SEES + r" \(earlier: " + SEES + ", then " + SEES + r"\); only one operation writes (\w+)( without failing)?",
         text,
     )
     if not said:
@@ -169,7 +158,9 @@ def is_before_write(history: History, text: str) -> bool:
 
 
 def is_refused(history: History, text: str) -> bool:
-    said = re.match(SEES + r", although (?:the only operation|(every) operation) that writes (\w+)", text)
+    said = re.match(
+        SEES + r", but (?:the only operation|(every) operation) that writes (\w+)(?:, the|, its| failed)", text
+    )
     if not said:
         return False
     assert re.search(r"(failed|reported a mismatch)( at [\d.]+ s)?$", text)
@@ -182,7 +173,7 @@ def is_refused(history: History, text: str) -> bool:
 def is_swapped_twice(history: History, text: str) -> bool:
     said = re.fullmatch(
         r"process (\d+) and process (\d+) both succeeded in replacing x = (\w+) \(compare-and-set .+ at ([\d.]+) s, "
-        r"compare-and-set .+ at ([\d.]+) s\), although (only one operation writes it|it was never written)"
+        r"compare-and-set .+ at ([\d.]+) s\), but (only one|no) operation writes \3"
         r"( without failing)?",
         text,
     )
@@ -231,8 +222,7 @@ def random_cases(number: int) -> Iterator[tuple[History, str]]:
 def test_no_evidence_however_wrong_makes_it_say_what_is_not_so() -> None:
     said: Counter[str] = Counter()
     for history, text in random_cases(3_000):
-        claim = re.sub(r"(the key was never cleared|\d+ was never written)$", "nothing ever wrote it", text)
-        matching = [check.__name__ for check in CHECKS if check(history, claim)]
+        matching = [check.__name__ for check in CHECKS if check(history, text)]
         assert len(matching) == 1, (text, matching)
         said.update(matching)
     assert all(said[check.__name__] >= 5 for check in CHECKS), said
@@ -247,5 +237,4 @@ def test_a_versioned_put_counts_as_the_writer_of_the_next_version() -> None:
     ]
     history = build(steps)
     sentence = explain(judge(history, "stale read", range(4)), history)[0]
-    assert 'the put of ["b", 1]' in sentence
-    assert sentence.endswith('nothing wrote ["a", 1] after it')
+    assert 'already acknowledged: put of ["b", 1]' in sentence

@@ -19,7 +19,7 @@ def test_what_it_says_and_in_which_order() -> None:
     expected = [
         "INVALID  x is not linearizable",
         "  system  primary_backup",
-        "stale read: process 2 read x = 4 at 0.050 s, although the write of 7 by process 1 had been acknowledged",
+        "stale read: process 2 read x = 4 at 0.050 s (already acknowledged: write of 7 by process 1",
         "  > process 2  read     4   0.040–0.050 s",
         "linearizable: invalid. stale read on a key",
         "invariant one primary broken (s2, 0.035 s): s1 and s2 are primaries",

@@ -67,7 +67,7 @@ def test_clients_have_the_names_of_the_file(said, tmp_path, clients, writer, rea
     (data,) = runs_in((tmp_path / "page.html").read_text())
     assert {node.name: node.kind for node in data.trace.nodes} == {writer: "client", reader: "client"}
     for text in texts:
-        assert f"{reader} read 1 at time 6, although the write of 2 by {writer} had" in text
+        assert f"{reader} read 1 at time 6, expected 2 (already acknowledged: write of 2 by {writer} at" in text
         assert not re.search(r"(?i)process [018]\b", text)
 
 

@@ -96,7 +96,7 @@ def test_operations_in_words() -> None:
         "cas 3 → 4",
     )
     assert answer(swap) == "ok"
-    assert answer(operation("cas", (3, 4), False)) == "found another value"
+    assert answer(operation("cas", (3, 4), False)) == "mismatch"
     assert answer(operation("cas", (3, 4), 5)) == "5"
     assert label(operation("read", None, 4)) == "read → 4"
     assert label(operation("read", None, outcome="info")) == "read"
