@@ -1,6 +1,7 @@
 """Conditions and tags in the fields of other recorders."""
 
 import pytest
+from ambiguity import alternatives
 
 from splitbrain import History, HistoryError, check
 
@@ -56,7 +57,7 @@ def test_flags_for_a_missing_key(flag, second, validity):
 
 def test_a_flag_under_an_unknown_name_is_a_question():
     rows = records(("set", 1, 200, {"mode": "NX"}), ("set", 2, 200, {"mode": "NX"}), ("get", 2, 200, {}))
-    assert "only if absent → invalid: --fields ifabsent=mode" in check(rows).reason
+    assert alternatives(History.from_records(rows))["--fields ifabsent=mode"] == "invalid"
 
 
 def test_fields_can_be_named():
@@ -181,7 +182,7 @@ def test_tags_without_conditions_are_a_question(field, put, get):
     writes = [(put, "a", 200, {field: 1}), (put, "b", 200, {field: 2})]
     assert check(records(*writes, (get, "b", 200, {field: 2})))
     stale = records(*writes, (get, "b", 200, {field: 1}))
-    assert f"invalid: --fields tag={field}" in check(stale).reason
+    assert alternatives(History.from_records(stale))[f"--fields tag={field}"] == "invalid"
 
 
 @pytest.mark.parametrize("f", ["put", "put_if_match"])
@@ -244,7 +245,7 @@ def test_not_modified_as_an_error_of_jepsen(tag, validity):
 
 def test_a_tag_that_no_write_was_given():
     rows = records(("put", "a", 200, {"etag": "t1"}), *(("get", "a", 200, {"etag": f"t{n}"}) for n in (1, 8, 9)))
-    assert "invalid: --fields tag=etag" in check(rows).reason
+    assert alternatives(History.from_records(rows))["--fields tag=etag"] == "invalid"
 
 
 def test_tags_as_the_answers_of_writes():
@@ -252,4 +253,4 @@ def test_tags_as_the_answers_of_writes():
         return records(("put", "a", 200, {"result": 4}), ("put", "b", 200, {"if_version": expected, "result": 8}))
 
     assert check(puts(4))
-    assert "invalid: --fields tag=result" in check(puts(7)).reason
+    assert alternatives(History.from_records(puts(7)))["--fields tag=result"] == "invalid"

@@ -12,6 +12,7 @@ from traced import needs_tracer
 from splitbrain import ContractError, Fault
 from splitbrain.bench.applications import mounts
 from splitbrain.bench.cli import main
+from splitbrain.reports.failure import failure_of
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -221,7 +222,7 @@ def test_a_bundled_workload_judges_a_database_of_the_file(project: Path, install
     kill = Fault(family="kill", on="cache1", at="1s", lasts="200ms")
     result = simulated(project, {"compose.yaml": compose}, workload="set", schedule=[kill], rate=10)
     assert result.grade == "invalid"
-    assert "lost" in result.record.sentence
+    assert failure_of(result).anomaly == "lost"
 
 
 def test_a_folder_that_cannot_be_copied_is_not_written(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,6 +12,7 @@ from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.errors import UsageError
+from splitbrain.reports.failure import failure_of
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import programs_of
 
@@ -42,7 +43,7 @@ def test_the_watch_of_an_old_etcd_misses_a_compacted_deletion() -> None:
         pytest.skip("this etcd is not known to have the error")
     given = {**SHORT, "time": 120 * SECOND, "rate": 500}
     result = run(Test(system="etcd", workload="watch", faults="none", operations=3000, **given))
-    assert result.record.sentence.startswith("missed change")
+    assert failure_of(result).anomaly == "missed change"
     assert "was deleted at revision" in result.record.sentence
 
 
@@ -77,7 +78,7 @@ def test_versions_tell_which_server_survives_a_power_failure(
     power = Fault(unit=0, family="power", at=4 * SECOND, delay=SECOND, lasts=2 * SECOND)
     given = {**SHORT, "time": 60 * SECOND, "rate": 50, "operations": 750, "binaries": {"postgres": str(lazy)}}
     result = run(Test(system="postgres", workload="set", schedule=power, **given), tmp_path / "run")
-    assert result.record.sentence.startswith("lost")
+    assert failure_of(result).anomaly == "lost"
     binaries = ["--binary", f"lazy={lazy}", "--binary", f"safe={safe}"]
     assert command(["versions", str(result.directory), *binaries, "--runs", "1", "--runs-dir", str(tmp_path)]) == 1
     lines = capsys.readouterr().out.splitlines()

@@ -7,6 +7,7 @@ from typing import NamedTuple
 import pytest
 
 from splitbrain import Fault, RunResult, Trigger, run
+from splitbrain.reports.failure import failure_of
 from splitbrain.support.units import SECOND
 
 pytestmark = [pytest.mark.servers, pytest.mark.slow]
@@ -63,7 +64,7 @@ def test_a_database_that_syncs_survives(system: str, installed: Installed, tmp_p
 @pytest.mark.parametrize("system", ["redis", "postgres", ZOOKEEPER])
 def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].weak, installed, tmp_path)
-    assert result.grade == "crashed" or result.record.sentence.startswith("lost"), "its files may be torn, too"
+    assert result.grade == "crashed" or failure_of(result).anomaly == "lost", "its files may be torn, too"
     assert any("unsynced changes" in effect.detail for effect in result.record.effects)
 
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain import Fault, run
+from splitbrain.reports.failure import failure_of
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = [pytest.mark.servers, pytest.mark.slow]
@@ -45,7 +46,7 @@ def test_redis_loses_the_writes_of_an_isolated_primary(installed: Installed) -> 
     installed("redis")
     result = run("redis", workload="set", schedule=[ISOLATION], time="5s", **SHORT)
     assert result.grade == "invalid"
-    assert result.record.sentence.startswith("lost")
+    assert failure_of(result).anomaly == "lost"
 
 
 def test_the_leader_of_a_stream_that_the_set_up_creates_is_known_from_the_start(

@@ -62,7 +62,7 @@ def test_no_operation_comes_before_the_service_is_ready(name: str, world: str) -
 
 def test_a_service_that_refuses_all_at_first_is_told_of_ready() -> None:
     record = ran("hasty", operations=10).record
-    assert record.grade == "vacuous"
+    assert (record.grade, record.reason_code) == ("vacuous", "no-write-before-recovery")
     assert "`ready`" in record.sentence
 
 

@@ -1,0 +1,11 @@
+"""The alternatives that `check` offers for an ambiguous history, as data."""
+
+from splitbrain import Budget, History
+from splitbrain.bench.judging.judge import Asked, judge
+
+
+def alternatives(history: History) -> dict[str, str]:
+    """The verdict for each command-line option that resolves the ambiguity. Requires an inconclusive history."""
+    *_, checked = judge(history, Asked(None), Budget())
+    assert checked.grade == "unknown"
+    return {each.options: each.grade for each in checked.alternatives}
