@@ -148,6 +148,8 @@ class Inquiry:
         prepared, failure = self._prepared, failure_of(self._run)
         if failure is None or failure.kind == "liveness" or prepared.workload.script:
             return None
+        if prepared.plan.chooses_faults:  # A rerun would choose its own faults, so none can be removed or held fixed.
+            return None
         invalid = [verdict for verdict in self._run.verdicts if verdict.validity is Validity.INVALID]
         proof = failure.evidence if any(verdict.evidence for verdict in invalid) else None
         keys = () if proof is None or proof.key is None else (proof.key,)

@@ -11,6 +11,7 @@ from splitbrain.bench.aiming.site_table import SiteTable
 from splitbrain.bench.aiming.walks import walking
 from splitbrain.bench.campaign.running.job import Job, carry_out
 from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.directories.directory import read_record
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.nemesis.aiming import tuning
@@ -110,3 +111,12 @@ def test_a_failure_replays_shrinks_and_becomes_a_regression_test(tmp_path, monke
     exec(emitted(results[0]), names)
     assert names["TEST"] == results[0].test
     assert len(shrink(results[0]).result.history) <= 6
+
+
+@pytest.mark.slow
+def test_a_replay_makes_no_claim_about_faults_that_a_rerun_cannot_remove(tmp_path, capsys):
+    test = walk("paxos", *[replace(COMMIT, hides=True)] * 8, bug="ignores-votes", goal="linearizable")
+    recorded = run(test, tmp_path / "walk", trials=False)
+    assert command(["replay", str(recorded.directory), "--runs-dir", str(tmp_path)]) == 1
+    assert "replaying paxos, seed 1\n" in capsys.readouterr().err
+    assert read_record(tmp_path / "latest").story.conclusions == recorded.record.story.conclusions
