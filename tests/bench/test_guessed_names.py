@@ -3,6 +3,7 @@
 import json
 import shlex
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,9 @@ from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.cli.commands import COMMANDS, _load
 from splitbrain.bench.cli.list import KINDS
 from splitbrain.bench.cli.series import Series
+from splitbrain.bench.definition import catalogue
 from splitbrain.bench.driving.replay_command import command
+from splitbrain.errors import UsageError
 
 SHORT = "ping_pong --faults none --operations 5 --seed 1 -j 1"
 
@@ -163,3 +166,10 @@ def test_a_program_or_campaign_in_the_wrong_place_gets_advice(cli):
     Path("nightly").mkdir()
     Path("nightly/campaign.json").touch()
     assert "is a campaign" in cli("explain nightly", 254)
+
+
+@pytest.mark.parametrize(("name", "hint"), [("stale", "-o bug=stale"), ("stael", "-o bug=none or -o bug=stale")])
+def test_bug_points_to_an_option_of_that_name(name, hint):
+    system = replace(catalogue.system("ping_pong"), bugs={}, options={"bug": ("none", "stale")})
+    with pytest.raises(UsageError, match=f"use {hint}$"):
+        catalogue.bug(system, name)
