@@ -80,14 +80,13 @@ def _smaller_walk(trials: Trials, seeds: int) -> None:
     """Where attempts are cheap, a walk is reduced by its scenes with several seeds, on a budget of its own."""
     if not trials.smallest.plan.walk:
         return
-    budget = trials.events_left
-    for count in (0, min(FEW_SEEDS, seeds), seeds):
-        trials.first(walk_tails(trials.smallest), count)
-        trials.first(walk_windows(trials.smallest), count)
-    for step in (plainer_scenes, fewer_walk_scenes):
-        if trials.smallest.plan.walk:  # `Trials.first` may have turned it into fixed requests.
-            trials.take(partial(step, trials.smallest), min(FEW_SEEDS, seeds))
-    trials.events_left = budget
+    with trials.separate_budget():
+        for count in (0, min(FEW_SEEDS, seeds), seeds):
+            trials.first(walk_tails(trials.smallest), count)
+            trials.first(walk_windows(trials.smallest), count)
+        for step in (plainer_scenes, fewer_walk_scenes):
+            if trials.smallest.plan.walk:  # `Trials.first` may have turned it into fixed requests.
+                trials.take(partial(step, trials.smallest), min(FEW_SEEDS, seeds))
 
 
 def _reroll(trials: Trials) -> None:

@@ -58,10 +58,14 @@ class Trials:
         self.events_left = max(self.events_left, runs * (self.failed.events + TRY))
 
     @contextmanager
-    def separate_budget(self, runs: int) -> Iterator[None]:
-        """A block with its own limit, so that it neither starves later passes nor is starved by earlier ones."""
+    def separate_budget(self, runs: int | None = None) -> Iterator[None]:
+        """A block with its own limit, so that it neither starves later passes nor is starved by earlier ones.
+
+        Without `runs`, the limit equals the budget that is left.
+        """
         before = self.events_left
-        self.allow(runs)
+        if runs is not None:
+            self.allow(runs)
         try:
             yield
         finally:
