@@ -75,7 +75,7 @@ def measure_pages(reports: Sequence[Path]) -> Iterator[str]:
         browser = driver.chromium.launch(executable_path=chromium, args=FLAGS)
         page = browser.new_page(offline=True, viewport={"width": 1440, "height": 900})
         for report in reports:
-            for run, path in (("minimized", report.parent / "smallest" / report.name), ("original", report)):
+            for run, path in (("shrunk", report.parent / "smallest" / report.name), ("original", report)):
                 if path.exists():
                     figures = (path.stat().st_size / 1000, *browser_times(page, f"{path.resolve().as_uri()}#run={run}"))
                     yield f"| {report} | {run} | {' | '.join(f'{figure:.0f}' for figure in figures)} |"

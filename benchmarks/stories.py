@@ -27,7 +27,7 @@ STORIES = ROOT / "benchmarks/stories.md"
 
 INTRODUCTION = """# Example failures
 
-Each table shows the [key events](../docs/how-to/failures.md) of a minimized run with a planted bug.
+Each table shows the [key events](../docs/how-to/failures.md) of a shrunk run with a planted bug.
 Try to identify the bug before you expand its description.
 `python benchmarks/stories.py` writes this page.
 """

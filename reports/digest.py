@@ -7,7 +7,7 @@ from splitbrain.checkers.anomaly_names import anomaly_name
 
 from .crash_text import with_fatal_line
 from .names import verdict_label
-from .record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, RunRecord
+from .record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, Finding, RunRecord
 from .story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
 from .trace.schema import CONTEXT, ESSENTIAL
@@ -107,13 +107,22 @@ def counterexample(record: RunRecord, violation: Violation, room: int, rows: Row
         evidence = []
         if set(violation.allowed) - {"true", "false"}:  # The result of a conditional write says little by itself.
             first = Line(_expected_and_actual(violation), "bad")
-    findings = [line for line in finding_lines(record) if violation.sentence not in line.text][:1]
-    conclusions = [*findings, *place_lines(record), *conclusion_lines(story, brief=True)]
-    room -= sum(map(rows, (first, *conclusions))) + bool(story.sentences)
+    described = zip(record.findings, finding_lines(record), strict=True)
+    others = [(finding, line) for finding, line in described if violation.sentence not in line.text][:1]
+    findings = [line for _, line in others]
+    conclusions = [*place_lines(record), *conclusion_lines(story, brief=True)]
+    room -= sum(map(rows, (first, *findings, *conclusions))) + bool(story.sentences)
     least = max(FEWEST_EVENTS, sum(step.rank == ESSENTIAL for step in story.sentences))
     evidence = _shortened(evidence, violation.crux, room - min(least, len(story.sentences)), rows)
     most = max(least, min(room - sum(map(rows, evidence)), sum(step.rank < CONTEXT for step in story.sentences)))
-    return [first, *evidence, *table_lines(story, record.started_at, width, most), *conclusions]
+    table = list(table_lines(story, record.started_at, width, most))
+    unlisted = (line for finding, line in others if not _is_listed(finding, table))
+    return [first, *evidence, *table, *unlisted, *conclusions]
+
+
+def _is_listed(finding: Finding, table: Sequence[Line]) -> bool:
+    """Whether a row shows the finding in full. A narrow table cuts it off."""
+    return any(finding.title in row.text and finding.sentence in row.text for row in table)
 
 
 def _expected_and_actual(violation: Violation) -> str:

@@ -13,7 +13,6 @@ from .record import Finding, RunRecord, Size
 from .server_record import ServerRecord
 from .trace.schema import Trace
 from .violation import Violation, violation_of
-from .words import counted
 
 
 @dataclass(frozen=True)
@@ -55,19 +54,13 @@ class JudgedRun:
 
 
 def reduction(small: Size, recorded: Size) -> str:
-    """Compares the sizes of two runs: `4 of 118 operations and 1 of 21 faults`, and the servers if there are fewer."""
-    operations = _share(small.operations, recorded.operations, "operation")
-    faults = _share(small.faults, recorded.faults, "fault")
-    if small.servers == recorded.servers:
-        return f"{operations} and {faults}"
-    return f"{operations}, {faults} and {small.servers} of {counted(recorded.servers, 'server')}"
+    """Compares the sizes of two runs: `operations 118 → 4, faults 21 → 1`, and the servers if there are fewer."""
+    counts = {"operations": (recorded.operations, small.operations), "faults": (recorded.faults, small.faults)}
+    if small.servers != recorded.servers:
+        counts["servers"] = recorded.servers, small.servers
+    return ", ".join(f"{noun} {before:,} → {now:,}" for noun, (before, now) in counts.items())
 
 
 def shrinkage(small: Size, recorded: Size) -> str:
-    """The same as the start of a sentence: `Shrunk to 4 of 118 operations and 1 of 21 faults`."""
-    return f"Shrunk to {reduction(small, recorded)}"
-
-
-def _share(now: int, before: int, noun: str) -> str:
-    """A count can grow while another shrinks: with fewer faults, clients complete more operations."""
-    return f"{now:,} of {counted(before, noun)}" if now <= before else f"{counted(now, noun)} (originally {before:,})"
+    """The same as a heading: `Shrunk run: operations 118 → 4, faults 21 → 1`."""
+    return f"Shrunk run: {reduction(small, recorded)}"

@@ -50,7 +50,7 @@ def render(
         "report.html",
         styles=STYLES,
         script=viewer_script(),
-        views=[RunView("minimized", smallest, checkers), original] if smallest else [original],
+        views=[RunView("shrunk", smallest, checkers), original] if smallest else [original],
         reduction=reduction(smallest.size, run.size) if smallest else "",
         run_id=run_id,
     )

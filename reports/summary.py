@@ -103,7 +103,7 @@ def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
     from .judged_run import shrinkage
 
     yield Line("")
-    yield Line(f"{shrinkage(small, recorded)}:", "strong")
+    yield Line(shrinkage(small, recorded), "strong")
 
 
 def violation_lines(violation: "Violation") -> Iterator[Line]:

@@ -28,7 +28,7 @@ COMMANDS: Final = {
     "show": "Open a run's report in a browser.",
     "serve": "Browse saved runs and campaigns in a web interface.",
     "replay": "Reproduce a saved run and compare it with the original.",
-    "shrink": "Minimize the faults and operations of a failed run.",
+    "shrink": "Shrink a failed run to fewer faults and operations.",
     "lab": "Start, check and grade distributed systems labs.",
     "versions": "Compare how often a failure occurs across server versions.",
     "maelstrom-node": "Run a bundled system as a Maelstrom node.",

@@ -120,6 +120,7 @@ def command(
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
         with Aftermath("its explanation") as aftermath:
+            series.introduce(series.failure)
             spare = series.printed + 1
             directory = Path(series.failure.directory)
             failure = explain_run(directory, shrink_seconds, events=False, spare=spare, result=kept)[1]()

@@ -148,7 +148,7 @@ def brief(
     if shown.violation is None:
         return [*digest.warning_lines(warnings, max(room, WARNING_ROWS), rows), *end]
     key_change = digest.key_change(results.violation, shown.violation)
-    sizes = [] if shown.size == results.size else [Line(f"{shrinkage(shown.size, results.size)}{key_change}:", "dim")]
+    sizes = [] if shown.size == results.size else [Line(shrinkage(shown.size, results.size) + key_change, "dim")]
     warned = digest.warning_lines(warnings, 3, rows)
     room -= sum(map(rows, (*sizes, *warned))) + 1
     return [

@@ -55,6 +55,7 @@ class Series:
         self.until_failure = until_failure
         self._early: dict[int, Row] = {}
         self._foretold: Row | None = None
+        self._has_output = False
 
     @property
     def count(self) -> int:
@@ -115,6 +116,11 @@ class Series:
         if self._unpassed[True] and self.failure is None:
             self._print([Line(f"Details of the last failure: splitbrain explain latest{elsewhere}", "dim")])
 
+    def introduce(self, failure: Row) -> None:
+        """Print a heading for the failure's trace, if lines about other seeds could be mistaken for one."""
+        if self._has_output:
+            self._print([Line(""), Line(f"Seed {failure.seed} failed:", "strong")])
+
     def _show(self, row: Row) -> None:
         if self.failure is not None:
             return
@@ -140,6 +146,7 @@ class Series:
 
     def _print(self, lines: list[Line]) -> None:
         self.printed += sum(map(rows, lines))
+        self._has_output |= bool(lines)
         show(lines)
 
 

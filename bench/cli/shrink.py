@@ -69,10 +69,10 @@ CAMPAIGN = "shrunk"
 @verbosity_options
 @json_option
 def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget: Budget) -> Output:
-    """Minimize the faults and operations of RUN while preserving its failure.
+    """Shrink RUN to fewer faults and operations while preserving its failure.
 
-    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure. The minimized
-    run is saved in its own directory. Ctrl-C saves the smallest run so far, and the next `shrink` continues from it. A
+    RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure. The shrunk
+    run is saved in its own directory. Ctrl-C saves the progress so far, and the next `shrink` continues from it. A
     run in real or remote mode cannot be reproduced, so its history is reduced to a counterexample instead.
     """
     path = choose_run(recorded, runs_dir)
@@ -106,11 +106,11 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
         result = _stored(shrinking, where)
     else:
         again = shrinking.recording(where, minimal=shrunk.minimal)
-        label = "rerunning the smallest run (Ctrl-C keeps it)"
+        label = "rerunning the shrunk run (Ctrl-C keeps it)"
         rerun = partial(run_and_show, shrinking.smallest.test, where, label, budget=budget, recording=again, spare=2)
         saved = investigation.save(shrinking.smallest, rerun)
         if isinstance(saved, NotSaved):
-            show([Line("The rerun had a different result. The smallest run that failed:")])
+            show([Line("The rerun had a different result. The shrunk run that failed:")])
             saved = _stored(shrinking, where)
         result = saved
     original = shrinking.checkpoint.original or before.test

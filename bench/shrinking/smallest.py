@@ -30,7 +30,7 @@ from .search import HURRY, Shrunk, shrink
 
 EVENTS_PER_SECOND: Final = 10_000
 """A run with more events for each second of the time limit is not shrunk: its story alone would take too long."""
-KEEPS: Final = "Ctrl-C keeps the smallest run so far"
+KEEPS: Final = "Ctrl-C keeps the progress so far"
 
 
 class Shrinking:
@@ -114,7 +114,7 @@ def keep_smallest(
     shrunk = Shrunk(None, 0) if is_too_long else shrinking.search(processes)
     small = None
     if shrunk.result is not None and (shrunk.finished or size_of(shrunk.result) != size_of(result)):
-        investigation.progress(Progress("rerunning the smallest run to record its logs and trace", 0, 0, KEEPS))
+        investigation.progress(Progress("rerunning the shrunk run to record its logs and trace", 0, 0, KEEPS))
         small = _kept(shrinking, shrunk, directory / SMALLEST, investigation)
         if small is None:
             return None, False

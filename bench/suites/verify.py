@@ -54,7 +54,7 @@ def verify(
     """Run a test and assert that it passes: `verify("raft", seed=1)`. Returns the result.
 
     Raises AssertionError if the run fails, cannot be checked, or has no successful operation. The message shows the
-    minimized failure and the command that reproduces it. Any other inconclusive run raises SkipTest, or passes if you
+    shrunk failure and the command that reproduces it. Any other inconclusive run raises SkipTest, or passes if you
     supplied explicit `requests`. Raises UsageError for bad arguments, and ContractError if the system fails to start.
 
     Args:

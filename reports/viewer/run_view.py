@@ -38,7 +38,7 @@ MOST_COUNTEREXAMPLES: Final = 50
 class RunView:
     """`adapted` is the history as the `checkers` were given it, if that differs from the run's."""
 
-    name: Literal["minimized", "original"]
+    name: Literal["shrunk", "original"]
     run: JudgedRun
     checkers: Sequence[Checker]
     adapted: History | None = None

@@ -11,8 +11,11 @@ import pytest
 from msgspec.structs import replace
 from seed_search import passing
 
+from splitbrain import Test
+from splitbrain.bench.campaign.running.job import Job, without_result
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.run_output import brief as lines_of
+from splitbrain.bench.cli.series import Series
 from splitbrain.bench.cli.terminal import rows
 from splitbrain.bench.directories.directory import find_run, read_results
 from splitbrain.bench.serving.index import RunIndex
@@ -76,7 +79,7 @@ def test_a_shrunk_failure_shows_only_the_smallest_run_in_25_rows(printed, termin
     assert len(lines) <= 25
     smallest = read_results(find_run("latest", Path("runs")) / "smallest")
     assert lines[1].startswith("INVALID  seed ")
-    assert f"Shrunk to {smallest.operations} of " in lines[2]
+    assert re.search(rf"Shrunk run: operations \d+ → {smallest.operations},", lines[2])
     assert sum(line.startswith("\x1b[1;31m> ") for line in lines) == 1
     assert "1 failed in " in lines[-1]
 
@@ -126,6 +129,27 @@ def test_latest_works_in_every_command_and_quiet_is_one_line(printed, command):
     printed(1, "run", *BUG, "--seed", 1, "--operations", 5)
     lines = [line for line in printed(1, command, "latest", "-q") if "recorded with different code" not in line]
     assert [line.split()[0] for line in lines] == ["INVALID"]
+
+
+@pytest.mark.parametrize(("earlier", "heading"), [("inert", ["", "Seed 1 failed:"]), ("valid", [])])
+def test_the_line_of_another_seed_is_not_the_heading_of_a_failure(capsys, earlier, heading):
+    series = Series("ping_pong", Path("runs"), 2, until_failure=True)
+    for seed, grade in enumerate((earlier, "invalid")):
+        row = without_result(Job(test=Test("ping_pong", seed=seed)), grade, "the reason")
+        series.tell(replace(row, number=seed, directory="runs/saved"))
+    series.close()
+    series.introduce(series.failure)
+    assert capsys.readouterr().out.splitlines()[-2:] == heading
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("columns", ["80", "120"])
+def test_an_invariant_is_printed_in_full_once(printed, monkeypatch, columns):
+    monkeypatch.setenv("COLUMNS", columns)
+    bug = ("primary_backup", "--bug", "no-backup-ack", "--fail-on", "linearizable")
+    lines = printed(1, "run", *bug, "--until-failure", "--seed", 2)
+    finding = read_results(find_run("latest", Path("runs"))).record.findings[0]
+    assert sum(finding.sentence in line for line in lines) == 1
 
 
 def test_a_series_ends_with_its_counts(printed):

@@ -70,7 +70,7 @@ def test_a_failing_run_is_shrunk_and_explained(
     event = small["events"][small["look_at"][0] - 1]
     assert re.fullmatch(r"systems/exactly_once/\w+\.py:\d+ on_Request", event["handler"])
     assert any(change["place"].startswith("store.data.") for each in small["events"] for change in each["changed"])
-    assert "shrunk to" in Path(found["report"]).read_text()
+    assert "shrunk run: operations" in Path(found["report"]).read_text()
     assert ask("explain") == found | {"replay": f"splitbrain replay {found['run']}"}  # The plan's file may change.
     assert main.run(["explain", found["run"]]) == 1
     assert event["handler"].split()[0] in capsys.readouterr().out

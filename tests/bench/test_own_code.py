@@ -94,7 +94,7 @@ def test_ports_must_fit_the_servers() -> None:
 
 
 def test_fewer_servers_are_named() -> None:
-    assert shrinkage(Size(2, 1, 1), Size(9, 4, 5)) == "Shrunk to 2 of 9 operations, 1 of 4 faults and 1 of 5 servers"
+    assert shrinkage(Size(2, 1, 1), Size(9, 4, 5)) == "Shrunk run: operations 9 → 2, faults 4 → 1, servers 5 → 1"
 
 
 def test_lost_elements_are_counted_and_their_first_failover_is_told() -> None:

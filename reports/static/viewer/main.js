@@ -1,4 +1,4 @@
-// Starts the viewer. A report has one run, or a minimized and an original run, of which one is visible.
+// Starts the viewer. A report has one run, or a shrunk and an original run, of which one is visible.
 
 import { readAddress, restoreView, writeAddress } from "./address.js";
 import { mountCommands } from "./commands.js";
