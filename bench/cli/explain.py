@@ -26,7 +26,7 @@ from splitbrain.reports.summary import (
 from splitbrain.reports.trace.listing import Filter, listing
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.reports.trace.table import conclusion_lines
-from splitbrain.reports.words import printable
+from splitbrain.reports.words import counted, printable
 
 from ..aftermath import Aftermath
 from ..allowance import Allowance, OutOfTime
@@ -52,7 +52,7 @@ from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
 from .option_types import length
 from .recorded_runs import recorded_here, repeated, with_present_command
-from .run_output import brief, explain_hint, shrink_hint, shrunk
+from .run_output import ADVICE, brief, explain_hint, shrink_hint, shrunk
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
 from .terminal import reporter, show, shown_path, table_width
@@ -232,7 +232,7 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
     shown = smallest or results
     yield from (Line(""),) if shown.size == results.size else shrunk_lines(shown.size, results.size)
     if of_grade(shown.record.grade) != INVALID:
-        yield Line("No violation was found, so there is nothing to explain.")
+        yield from _without_violation(shown.record)
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
     else:
         if shown.violation is not None:
@@ -248,6 +248,20 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
     yield Line("")
     yield Line(f"{shown.record.command_label}:", "dim")
     yield Line(f"  {shown.record.command}", "command")
+
+
+def _without_violation(record: RunRecord) -> Iterator[Line]:
+    """What the run tested, and the next step. The verdict line has the reason for an inconclusive run."""
+    if record.grade == "valid":
+        yield Line("No violation was found, so there is nothing to explain.")
+        return
+    yield Line("No violation was found, but the run does not pass. The verdict line above states the reason.")
+    if record.tested is not None:
+        yield Line(f"Tested: {counted(record.tested.succeeded, 'successful operation')}, {record.tested.phrase}")
+        if record.effects:
+            yield Line(f"Faults with an effect: {record.tested.families or 'none'}")
+    if record.grade in ADVICE and not record.unserved_majority:
+        yield Line(ADVICE[record.grade], "strong")
 
 
 def _events(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line]:

@@ -7,6 +7,7 @@ import pytest
 
 from splitbrain import Test, run
 from splitbrain.bench.cli import main
+from splitbrain.bench.cli.run_output import ADVICE
 from splitbrain.bench.directories.directory import find_run, link_latest
 from splitbrain.errors import RunDirectoryError
 
@@ -31,6 +32,14 @@ def opened(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
 def test_the_default_is_the_latest_failure(command: str, code: int, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run([command]) == code
     assert capsys.readouterr().out.startswith(f"Run: {FAILED} ")
+
+
+def test_explain_advises_on_an_inconclusive_run(capsys: pytest.CaptureFixture[str]) -> None:
+    record = run(Test("ping_pong", seed=0, operations=100, faults="none", timeout="0.01ms"), RUNS / "unserved").record
+    assert main.run(["explain", "runs/unserved"]) == 2
+    printed = " ".join(capsys.readouterr().out.split())
+    assert record.sentence in printed
+    assert ADVICE["vacuous"] in printed
 
 
 def test_show_opens_a_passing_run_if_it_is_named_or_none_failed(opened: list[str]) -> None:
