@@ -14,7 +14,7 @@ from ..operation_values import written
 from ..record import Crash
 from .focus import Focus
 from .index import Index, has_content
-from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, UNCAUGHT, Change, Conclusions, Event, Key, Trace
+from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, UNCAUGHT, Change, Conclusions, Event, Json, Key, Trace
 from .values import encode, has_key, words_in
 
 LAST: Final = 3
@@ -45,6 +45,7 @@ class _Selection:
 
     def __init__(self, index: Index, focus: Focus, shard_paths: Collection[tuple[str, ...]]) -> None:
         self._index, self._focus, self._shard_paths = index, focus, shard_paths
+        self._groups = {node.name: node.group for node in index.trace.nodes if node.kind == "server"}
         self._keys: dict[int, Key] = {}
         self._failure = self._failure_event()
         ends = (index.completions.get(operation.index) for operation in focus.operations)
@@ -53,6 +54,10 @@ class _Selection:
         self._events = [event for event in index.trace.events if event.id <= self._last]
         self._handler: Event | None = None
         """The event whose code produced the failure."""
+        self._violator: Event | None = None
+        """The handler before the first broken invariant. It is usually closer to the bug than a later response."""
+        self._responders: list[Event] = []
+        """The servers' events that responded to the culprit and to the operation that it contradicts."""
 
     def trace(self) -> Trace:
         focus = self._focus
@@ -78,6 +83,9 @@ class _Selection:
         for operation in focus.conflicting:
             self._select_carriers(operation)
         self._select_leader_changes(involved)
+        self._select_rival_elections()
+        for path in self._shard_paths:
+            self._select_handoffs(path)
         self._select_faults(involved)
         trace = with_keys(self._index.trace, self._keys)
         return replace(
@@ -135,6 +143,8 @@ class _Selection:
         self._add(_last_of_each(intermediate, _behaviour), rank + 2, "changed the client's state")
         self._add(path, rank + 2, "led to a response in the counterexample")
         self._add([responder], rank + 2 * bool(quorum[1:]), "sent a response in the counterexample")
+        if responder is not None and rank == ESSENTIAL:
+            self._responders.append(responder)
         if responder is not None and responder.kind == "send":
             self._select_traffic(responder, rank + 1)
             return index.by_id.get(responder.cause)
@@ -177,6 +187,7 @@ class _Selection:
             self._add([violation, handler], rank - 1, "violation, or the handler before it")
             if handler is None:
                 continue
+            self._violator = self._violator or handler
             if violation is self._failure:
                 self._handler = handler
             causes = (each for each in index.causes(handler) if each.message is None or has_content(each))
@@ -295,6 +306,33 @@ class _Selection:
             for event in elected[1:][-2:]:
                 self._add(islice(self._index.causes(event), 1), RELEVANT, "caused a leader change")
 
+    def _select_rival_elections(self) -> None:
+        """If two servers of a group sent the conflicting responses as leaders: the later of their elections."""
+        elections: dict[str, Event] = {}
+        for response in self._responders:
+            changes = [each for each in self._index.at(response.node, 0, response.id) if each.previous_role is not None]
+            elections |= {each.node: each for each in changes[-1:] if each.role in PRIMARY_ROLES}
+        if len(elections) > 1 and len({self._groups[node] for node in elections}) == 1:
+            self._add([max(elections.values(), key=lambda event: event.id)], ESSENTIAL, "leader change")
+
+    def _select_handoffs(self, shard_path: tuple[str, ...]) -> None:
+        """The last messages that moved the key's shard between groups, and the events that sent them."""
+        groups, shard = self._groups, shard_path[-1].strip(".[]")
+        received = (each for each in self._events if each.kind == "deliver" and each.changes)
+        from_servers = (each for each in received if each.sender in groups and each.node in groups)
+        moves = [each for each in from_servers if groups[each.sender] != groups[each.node] and _has_shard(each, shard)]
+        if not moves:
+            return
+        # Requests and acknowledgements name the shard too, but the type that carries its data has more fields.
+        carrier = _type(max(moves, key=lambda event: len(_fields(event))))
+        handoffs = [each for each in moves if _type(each) == carrier]
+        since = min((operation.invoked for operation in self._focus.operations), default=0)
+        has_two_owners = len({groups.get(each.node) for each in self._responders}) > 1
+        rank = ESSENTIAL if has_two_owners or handoffs[-1].time >= since else RELEVANT
+        for age, handoff in enumerate(_last_of_each(handoffs, lambda event: str(_fields(event)))[::-1][:2]):
+            self._add([handoff], rank + age, "handoff of the key's shard")
+            self._add(islice(self._index.causes(handoff), 1), rank + age + 1, "sent the key's shard")
+
     def _select_faults(self, involved: Collection[str]) -> None:
         """The faults that may be behind the best events so far, and then the last faults at the involved nodes."""
         best = [self._index.by_id[id] for id, key in self._keys.items() if key.rank <= IMPORTANT]
@@ -322,12 +360,13 @@ class _Selection:
         return fault_events[-1].id if fault_events[-1].kind in ("heal", "start", "resume") else self._last
 
     def _look_at(self) -> tuple[int, ...]:
-        """The event that produced the failure, then exceptions and the best state changes of servers."""
+        """The events behind the failure and the first broken invariant, then exceptions and the best state changes."""
         selected = [self._index.by_id[id] for id in self._keys]
         candidates = [each for each in selected if each.code and each.node in self._index.servers]
         candidates = [each for each in candidates if each.errors or each.changes]
         candidates.sort(key=lambda each: (self._keys[each.id].rank - 2 * bool(each.errors), -each.id))
-        return tuple(dict.fromkeys(each.id for each in (self._handler, *candidates) if each is not None))[:3]
+        violator = self._violator if self._violator and self._violator.code else None
+        return tuple(dict.fromkeys(each.id for each in (self._handler, violator, *candidates) if each is not None))[:3]
 
 
 def _fault_events(events: Sequence[Event], unit: int | None) -> list[Event]:
@@ -351,6 +390,15 @@ def _link(event: Event) -> tuple[str, str]:
 
 def _type(event: Event) -> str:
     return event.message.type if event.message else event.text
+
+
+def _fields(event: Event) -> dict[str, Json]:
+    return event.message.fields if event.message else {}
+
+
+def _has_shard(event: Event, shard: str) -> bool:
+    """Whether a message field such as `shard` or `shard_id` has this shard."""
+    return any("shard" in name.lower() and str(value) == shard for name, value in _fields(event).items())
 
 
 def _behaviour(event: Event) -> Hashable:

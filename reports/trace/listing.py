@@ -21,6 +21,9 @@ MOST_LINES: Final = 6
 FEW_EVENTS: Final = 3
 """So few events are shown with all their changes, and with the source of every function."""
 
+MOST_CALLEES: Final = 4
+"""Besides its handler, so many functions of an event are shown with their source. As many again are only named."""
+
 MOST_VARIABLES: Final = 16
 _INDENT: Final = " " * 6
 
@@ -73,6 +76,7 @@ class _Printer:
         self._trace, self._width, self._is_complete = trace, width, is_complete
         self._index = Index(trace)
         self._frequency = Counter(call for event in trace.events for call in event.code)
+        self._runs = Counter(call.function for event in trace.events for call in event.code)
         self._printed: set[Call] = set()
 
     def events(self, events: Sequence[Event]) -> Iterator[Line]:
@@ -84,11 +88,12 @@ class _Printer:
             yield from self._details(event)
 
     def source(self, event: Event) -> Iterator[Line]:
-        """The handler, and the two functions whose executed lines are the rarest in the trace."""
-        rarest = sorted(event.code[1:], key=lambda call: (self._frequency[call], -len(call.lines)))
+        """The handler, and the functions that are the rarest in the trace or took the rarest paths."""
+        rarest = self._rarest_first([call for call in event.code[1:] if call not in self._printed])
+        omitted = [] if self._is_complete else rarest[MOST_CALLEES:]
         for call in event.code:
             function = self._trace.functions[call.function]
-            if call in self._printed or not function.source or (call in rarest[2:] and not self._is_complete):
+            if call in self._printed or not function.source or call in omitted:
                 continue
             self._printed.add(call)
             yield Line("")
@@ -99,6 +104,12 @@ class _Printer:
                 if number == function.first_line or any(abs(number - ran) <= 2 for ran in call.lines):
                     shown = f"  {'*' if has_run else ' '} {number:4}  {line.expandtabs(4)}".rstrip()
                     yield Line(clipped(shown, self._width), "plain" if has_run else "dim")
+        if omitted:
+            time = f"{milliseconds(event.time - self._trace.origin)}ms"
+            yield from (Line(""), Line(f"Also executed (for the source, pass --since {time} --until {time}):", "dim"))
+            yield from (Line(f"  {self._function(call)}", "dim") for call in omitted[:MOST_CALLEES])
+            if more := len(omitted[MOST_CALLEES:]):
+                yield Line(f"  … {counted(more, 'more function')}", "dim")
 
     def final_state(self, final: FinalState, memory: Json) -> Iterator[Line]:
         yield Line("")
@@ -112,6 +123,12 @@ class _Printer:
         in_order = sorted(fields, key=lambda field: ("/" in field.path[1], len(field.path)))
         lines = [self._labelled("state", f"{path_text(field.path)} = {text(field.after)}") for field in in_order]
         yield from self._first(lines, MOST_VARIABLES)
+
+    def _rarest_first(self, calls: Sequence[Call]) -> list[Call]:
+        """Takes turns between the rarest paths through a function and the most rarely called functions."""
+        by_path = sorted(calls, key=lambda call: (self._frequency[call], -len(call.lines)))
+        by_function = sorted(calls, key=lambda call: (self._runs[call.function], call.depth))
+        return list(dict.fromkeys(call for pair in zip(by_path, by_function, strict=True) for call in pair))
 
     def _details(self, event: Event) -> Iterator[Line]:
         if event.message is not None and len(event.message.data) > 2 * self._width:  # The row has only its start.

@@ -21,7 +21,8 @@ from splitbrain.bench.run import Recording
 from splitbrain.bench.shrinking.smallest import keep_smallest
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.trace.schema import IMPORTANT, RELEVANT, Event, Key, Trace
+from splitbrain.reports.trace.listing import Filter, listing
+from splitbrain.reports.trace.schema import ESSENTIAL, IMPORTANT, RELEVANT, Event, Key, Trace
 from splitbrain.reports.trace.state import state_after
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.systems.exactly_once.bugs import VolatileTable
@@ -58,7 +59,7 @@ def test_a_request_that_is_executed_again_after_a_restart(tmp_path):
 def test_a_new_leader_is_the_point_of_no_return(tmp_path):
     result = traced_run(stored("replaced leader"), tmp_path, trials=True)
     trace, story = trace_of(result), result.record.story
-    (elected,) = selected(trace, IMPORTANT, node="s3", previous_role="candidate", role="leader")
+    (elected,) = selected(trace, ESSENTIAL, node="s3", previous_role="candidate", role="leader")
     assert trace.conclusions.point_of_no_return == elected.id == story.sentences[story.turning - 1].position
 
 
@@ -227,3 +228,13 @@ def test_a_stuck_shard_has_its_ignored_transfer_its_state_and_its_owner(tmp_path
     (owned,) = trace.ownership
     changes = selected(trace, node="g1s1", changed=f"store.shards[{shard_of('x')}]")
     assert (owned.group, owned.start, owned.end) == ("g1", changes[0].time, changes[1].time)
+
+
+@pytest.mark.slow
+def test_a_shard_with_two_owners_has_its_handoff_and_the_faulty_function(tmp_path):
+    tests = seeds("sharded", bug="serves-on", servers=1, faults="none", operations=40)
+    trace = trace_of(traced_run(first(tests, lambda result: "linearizable" in result.found_by).test, tmp_path))
+    (handoff,) = selected(trace, ESSENTIAL, type="Transfer")
+    assert handoff.message.fields["shard"] == shard_of(trace.keys[0])
+    assert selected(trace, IMPORTANT, id=handoff.cause)
+    assert any("self.shards[shard] = kept" in line.text for line in listing(trace, Filter(), 120))
