@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 from oracles.external_trace import mismatches
-from samples.handmade import MS
+from samples.handmade import MS, judge
 from samples.made_runs import MadeRun
 from traced import needs_tracer
 
@@ -325,3 +325,27 @@ def test_every_row_of_real_servers_is_a_recorded_event(tmp_path: Path, monkeypat
             assert not splitbrain.run(name, tmp_path / "run", seed=seed, recording=replay, **options).unwritten
     assert [wrong for wrong in found if wrong] == []
     assert len(found) >= 24
+
+
+def test_traffic_on_other_keys_is_kept_but_not_listed() -> None:
+    run = MadeRun("n1", "n2")
+    run.operation("c0", "n1", "write", 246, 100, 200)
+    run.operation("c0", "n1", "write", 357, 300, 400, key="y")
+    run.operation("c1", "n2", "read", None, 5000, 5010)
+    for time, data in enumerate((b"set y 357", b"set y 357, x 246", b"VOTE 357"), 310):
+        run.send("n1", "n2", time, data)
+    run.rows()
+    unlisted = [each.message.data for each in run.trace.events if each.message and not each.nearby]
+    assert unlisted == ["write 357", "set y 357", "ok"]
+
+
+def test_the_write_of_the_expected_value_is_shown_even_if_the_counterexample_omits_it() -> None:
+    run = MadeRun("n1")
+    run.operation("c0", "n1", "write", 246, 100, 200)
+    run.operation("c0", "n1", "write", 357, 300, 400)
+    run.operation("c1", "n1", "read", None, 5000, 5010)
+    failed = run.failed()
+    verdict = judge(failed.played.history, "stale read", [0, 2])
+    verdict = replace_data(verdict, evidence=(replace_data(verdict.evidence[0], answers=("357",)),))
+    trace = replace_data(failed, verdicts=[verdict]).explained().trace
+    assert [each.operation for each in trace.key_events if each.kind == "complete"] == [0, 1, 2]

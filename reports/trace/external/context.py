@@ -12,6 +12,7 @@ from ...traffic.payloads import shape
 from ...traffic.transfer import Transfer
 from .logs import pattern_of
 from .observed import Observed
+from .other_keys import OtherKeys
 
 WINDOW: Final = 2_000
 """The number of consecutive events around the failure. A shorter run is kept whole."""
@@ -52,7 +53,9 @@ class Context:
 
     def nearby(self) -> set[int]:
         """The events that `explain` and the JSON output list besides the key events."""
-        return {*self.traffic[:50], *self._nearest(self._faults(), 12), *self._log_lines(12)}
+        other_keys = OtherKeys(self._observed)
+        traffic = (id for id in self.traffic[:50] if not other_keys.has(self._timeline[id].subject))
+        return {*traffic, *self._nearest(self._faults(), 12), *self._log_lines(12)}
 
     def _ids(self, *stages: str) -> list[int]:
         return [id for id, ref in enumerate(self._timeline) if ref.stage in stages]

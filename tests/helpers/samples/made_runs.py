@@ -31,13 +31,13 @@ class MadeRun:
         self.transfers.append(Transfer(connection, dialler, 1, src, dst, len(data), *times, takes > 5, data))
 
     def operation(
-        self, client: str, server: str, f: str, value: Any, first: int, last: int, outcome: Any = "ok"
+        self, client: str, server: str, f: str, value: Any, first: int, last: int, outcome: Any = "ok", key: str = "x"
     ) -> None:
         """The server answers one millisecond before the end."""
         number, given = len(self.servers.asked), None if f == "read" else value
         self.servers.asked[number] = server
         both = {"operation": number, "process": number}
-        self.events.append(Invocation(**both, f=f, key="x", input=given, time=first * MS, node=client))
+        self.events.append(Invocation(**both, f=f, key=key, input=given, time=first * MS, node=client))
         self.events.append(Completion(**both, outcome=outcome, output=None if given else value, time=last * MS))
         self.send(client, server, first, f"{f} {given}".encode())
         self.send(server, client, last - 1, b"ok")

@@ -1,0 +1,44 @@
+"""Recognizes the traffic of operations on other keys than the key of the counterexample."""
+
+import re
+
+from splitbrain.checkers.linearizability.evidence.other_keys import ANOTHER_KEY
+
+from ...operation_values import written
+from ...traffic.observations import FileCall
+from ...traffic.transfer import Transfer
+from .observed import Observed
+
+
+class OtherKeys:
+    """Has no traffic unless the failure concerns exactly one key."""
+
+    def __init__(self, observed: Observed) -> None:
+        evidence = observed.failure.evidence if observed.failure else None
+        key = None if evidence is None or evidence.anomaly == ANOTHER_KEY else evidence.key
+        self._key = _words(str(key))
+        operations = () if key is None else observed.operations.values()
+        self._operations = [each for each in operations if each.key not in (key, None)]
+        writes = (_words(f"{each.key} {written(each)}") for each in self._operations if written(each) is not None)
+        self._writes = set(filter(None, writes))
+
+    def has(self, subject: object) -> bool:
+        """Whether this is a request or a response on another key, or contains another key and a value written to it."""
+        if not isinstance(subject, Transfer | FileCall):
+            return False
+        words = _words(subject.data.decode(errors="replace"))
+        if self._key <= words:
+            return False
+        if isinstance(subject, Transfer) and (
+            self._is_pending(subject.src, subject.sent) or self._is_pending(subject.dst, subject.arrived - 1)
+        ):
+            return True
+        return any(write <= words for write in self._writes)
+
+    def _is_pending(self, client: str, time: int) -> bool:
+        """The instant of a completion belongs to the client's next operation."""
+        return any(each.node == client and each.invoked <= time < (each.completed or 0) for each in self._operations)
+
+
+def _words(text: str) -> frozenset[str]:
+    return frozenset(re.findall(r"\w+", text))
