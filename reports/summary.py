@@ -106,11 +106,13 @@ def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
     yield Line(shrinkage(small, recorded), "strong")
 
 
-def violation_lines(violation: "Violation") -> Iterator[Line]:
+def violation_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
     """The violation, its evidence, and the answers that would have been right."""
     message, log = split_log(violation.sentence) if violation.kind == "crash" else (violation.sentence, [])
     yield Line(f"{violation.heading}: {plain(message, 1_000)}", "bad")
     yield from (Line(f"    {plain(text, 1_000)}") for text in log)
+    if labelled and violation.evidence and violation.operation is not None:
+        yield Line("  Counterexample (only the operations that prove the violation):", "dim")
     yield from (_evidence_line(text) for text in (*violation.evidence, violation.expected) if text)
 
 

@@ -227,9 +227,12 @@ def _how_it_differs(path: Path, repeat: RunResult) -> str:
 
 
 def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filter | None) -> Iterator[Line]:
-    yield headline((smallest or results).record)
-    yield from (Line(f"  {name}: {value}", "dim") for name, value in shown_facts(results.record.facts))
     shown = smallest or results
+    yield headline(shown.record)
+    if shown.size != results.size:
+        operations = counted(results.size.operations, "operation")
+        yield Line(f"Original run: {operations}, including any warm-up, recovery checks and final reads", "strong")
+    yield from (Line(f"  {name}: {value}", "dim") for name, value in shown_facts(results.record.facts))
     yield from (Line(""),) if shown.size == results.size else shrunk_lines(shown.size, results.size)
     if of_grade(shown.record.grade) != INVALID:
         yield from _without_violation(shown.record)
@@ -238,7 +241,7 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
         if shown.violation is not None:
             if shown.violation.name not in shown.violation.heading:
                 yield Line(f"Failure: {shown.violation.name}", "strong")
-            yield from violation_lines(shown.violation)
+            yield from violation_lines(shown.violation, labelled=True)
             yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
         yield from place_lines(shown.record)
         if wanted is None:

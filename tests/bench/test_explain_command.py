@@ -73,7 +73,9 @@ def test_a_failing_run_is_shrunk_and_explained(
     assert "shrunk run: operations" in Path(found["report"]).read_text()
     assert ask("explain") == found | {"replay": f"splitbrain replay {found['run']}"}  # The plan's file may change.
     assert main.run(["explain", found["run"]]) == 1
-    assert event["handler"].split()[0] in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert event["handler"].split()[0] in printed
+    assert re.search(rf"(?s)Original run: {found['operations']} operations.*Shrunk run: .*Counterexample", printed)
     assert ask(small["replay"])["same"] is True
 
     test = read_recorded(Path(small["run"])).test
