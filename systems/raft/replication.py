@@ -88,7 +88,7 @@ class Replication(Snapshots):
     def track_members(self, ctx: Context) -> None:
         """The followers are the other members as of now. A new one is sent the last entry first."""
         self.followers = {
-            member: self.followers.get(member) or Follower(next=self.log.last, heard=ctx.now)
+            member: self.followers.get(member) or Follower(next=max(1, self.log.last), heard=ctx.now)
             for member in self.log.members
             if member != self.me
         }

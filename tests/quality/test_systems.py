@@ -28,7 +28,11 @@ def test_only_planted_bugs_are_stored_under_such_names() -> None:
 
 @pytest.mark.parametrize("bug", [pytest.param(bug, marks=() if bug in QUICK else pytest.mark.slow) for bug in BUGS])
 def test_every_planted_bug_is_found(bug: str) -> None:
-    assert finding(*bug.split("/")).found_by
+    result = finding(*bug.split("/"))
+    assert result.found_by
+    if result.found_by == ("liveness",):  # A variant that never works would fail in this way too.
+        healthy = run(result.test.system, bug=result.test.bug, workload=result.test.workload, faults="none", seed=1)
+        assert any(operation.outcome == "ok" for operation in healthy.history.operations)
 
 
 @pytest.mark.slow
