@@ -5,6 +5,7 @@ import socket
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -270,8 +271,14 @@ def _way_in(kind: NetworkKind) -> tuple[Sequence[str], str]:
         return (), f"{', '.join(absent)} not found (Debian: {kind.packages})"
     reason = ""
     for way in WAYS:
-        done = subprocess.run([*way, "sh", "-c", kind.probe], capture_output=True, text=True)
+        done = _probe(*way, "sh", "-c", kind.probe)
         if done.returncode == 0:
             return way, ""
         reason = done.stderr.strip().partition("\n")[0] or f"{way[0]} failed"
     return (), reason
+
+
+@cache
+def _probe(*command: str) -> subprocess.CompletedProcess[str]:
+    """Run a probe once per process. It creates a namespace, and each `Test` of an external system needs its result."""
+    return subprocess.run(command, capture_output=True, text=True)
