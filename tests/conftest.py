@@ -1,6 +1,7 @@
 """What every test may ask for."""
 
 import ctypes
+import gc
 import os
 import signal
 import sys
@@ -27,9 +28,12 @@ FLAGS = [
     "--disable-sync",
 ]
 
-if os.environ.pop("PYTHONDONTWRITEBYTECODE", ""):
-    # Programs that tests start would each compile all sources again, which takes longer than most of them run.
-    os.environ["PYTHONPYCACHEPREFIX"] = str(Path(__file__).resolve().parents[1] / ".pytest_cache" / "bytecode")
+# Programs that tests start would each compile all sources again, which takes longer than most of them run.
+# PYTHONPYCACHEPREFIX is no alternative: it hides the libraries' bytecode, and traced programs never write their own.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+
+# Collecting the tests creates millions of long-lived objects, which the default threshold of 700 scans again and again.
+gc.set_threshold(10_000)
 
 # Shrinking adds seconds to each failing `splitbrain run`. The tests of it pass --shrink.
 os.environ["SPLITBRAIN_SHRINK"] = "0"
