@@ -19,7 +19,7 @@ DOUBTFUL: Final = (
 )
 """What an error says when nobody knows whether the operation took effect."""
 
-NOTHING_SENT: Final = "no connection: "
+NOTHING_SENT: Final = ("no connection: ", "no connection to ")
 """How an error begins that came before anything was asked, whatever the rest of it says."""
 
 READS: Final = ("read", "get")

@@ -30,6 +30,7 @@ def test_refusals_are_no_timeouts() -> None:
     steps = [(0, "write", 1, None, "fail", 0, 1), (1, "read", None, None, "ok", 2, 3)]
     assert lints(build(steps, error="not leader")) == ()  # type: ignore[arg-type]
     assert lints(build(steps, error="no connection: reset by peer")) == ()  # type: ignore[arg-type]
+    assert lints(build(steps, error="no connection to n1: timed out")) == ()
     reads = [(0, "write", 1, None, "ok", 0, 1), (1, "read", None, None, "fail", 2, 3)]
     assert lints(build(reads, error="timed out")) == ()  # type: ignore[arg-type]
 
