@@ -18,6 +18,7 @@ _PHRASES: Final = (
     (r"the operation before was not done", "the previous operation did not complete"),
     (r"not the links of", "excluding the links of"),
     (r"^(one|\d+% of the) answer", r"\1 response"),
+    (r"ended by itself", "exited unexpectedly"),
     (r"\((?:mute|deaf|deaf-clients|deaf-fully)\)", "(one way)"),
 )
 

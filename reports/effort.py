@@ -48,7 +48,7 @@ class Efforts:
         churn_runs = counted(runs["walk"], "quorum churn run")
         parts: dict[RunKind, str] = {
             "aimed": f"{counted(runs['aimed'], 'crash-point run')} {stopped}",
-            "walk": f"{churn_runs}{larger} changed the majority {counted(self.scenes, 'time')}",
+            "walk": f"{churn_runs}{larger} made {counted(self.scenes, 'majority change')}",
             "stall": f"{counted(runs['stall'], 'run')} suspended threads at {stall_points}",
             "drawn": f"{counted(runs['drawn'], 'run')} had random faults",
         }

@@ -218,7 +218,7 @@ class Sitting:
                 self._foretold.add(failure)
                 name = self._tally.name_of(row.system)
                 found = f"{anomaly_name(row.name)}{doubt}"
-                self._screen.show([Line(f"note: a modified rerun of a {name} failure found another one: {found}")])
+                self._screen.show([Line(f"note: additional {name} failure in a rerun (not in the totals): {found}")])
 
     def _count_others(self, rows: Iterable[Repeat]) -> None:
         for row in rows:

@@ -19,7 +19,8 @@ inline std::map<uint32_t, Host> hosts;  // by their addresses
 inline std::set<uint32_t> client_hosts;
 
 inline Descriptor own_namespace(const std::string& kind) {
-    return Descriptor(check(open(("/proc/self/ns/" + kind).c_str(), O_RDONLY | O_CLOEXEC), "a namespace cannot be opened"));
+    std::string path = "/proc/self/ns/" + kind;
+    return Descriptor(check(open(path.c_str(), O_RDONLY | O_CLOEXEC), "a namespace cannot be opened"));
 }
 
 inline void note_own_namespaces() { hosts[no_host] = {{}, own_namespace("net"), own_namespace("mnt")}; }
