@@ -20,6 +20,8 @@ EMPTY = 4
 BUGS = [f"{name}/{bug}" for name in SYSTEMS for bug in system(name).bugs]
 RARE = [name for name in ENTRIES if "/" in name]
 QUICK = [f"{name}/{next(iter(system(name).bugs))}" for name in SYSTEMS if system(name).bugs]
+NEVER_SERVE = {"snapshot/one-marker"}
+"""The documented effect of these bugs is that no operation completes, even without faults."""
 
 
 def test_only_planted_bugs_are_stored_under_such_names() -> None:
@@ -32,7 +34,8 @@ def test_every_planted_bug_is_found(bug: str) -> None:
     assert result.found_by
     if result.found_by == ("liveness",):  # A variant that never works would fail in this way too.
         healthy = run(result.test.system, bug=result.test.bug, workload=result.test.workload, faults="none", seed=1)
-        assert any(operation.outcome == "ok" for operation in healthy.history.operations)
+        serves = any(operation.outcome == "ok" for operation in healthy.history.operations)
+        assert serves == (bug not in NEVER_SERVE)
 
 
 @pytest.mark.slow
