@@ -107,9 +107,9 @@ def test_a_quorum_read_without_write_back_shrinks_to_a_few_operations(
     source = real_data.parent / "trials/first-hour/quorum.py"
     if not source.exists():
         pytest.skip(f"{source} does not exist")
-    shutil.copy(source, tmp_path / "quorum_reads.py")  # Another test imports a different quorum.py.
+    shutil.copy(source, tmp_path)
     monkeypatch.chdir(tmp_path)
-    assert len(shrink(run("quorum_reads.py", seed=44, planner=5)).result.history) <= 8
+    assert len(shrink(run("quorum.py", seed=44, planner=5)).result.history) <= 8
 
 
 def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:

@@ -61,7 +61,7 @@ def test_three_triggers_produce_figure_8_in_a_c_server(tmp_path, real_data):
     if not (servers / "quorum.c").exists():
         pytest.skip(f"{servers} has no quorum.c")
     subprocess.run(["cc", "-w", "-o", tmp_path / "quorum", servers / "quorum.c"], check=True)
-    adapter = shutil.copy(servers / "quorum.py", tmp_path)
+    adapter = shutil.copy(servers / "quorum.py", f"{tmp_path}/raft_in_c.py")  # Another test imports a quorum.py.
     commit = Scene(ends_at="response")
     scenes = [replace(commit, writes=1, stranded=16), Scene(ends_at="broadcast", packets=2), commit]
     plan = Plan([], Outline("30s"), walk=scenes)
