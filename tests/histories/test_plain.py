@@ -321,3 +321,19 @@ def test_operations_are_made_when_they_are_asked_for(tmp_path: Path) -> None:
     assert history.operations[0].input == 1
     assert history == History.from_events(history.events())
     assert hash(history) == hash(History(history.operations))
+
+
+@native
+@pytest.mark.parametrize("named", [{}, {"f": "read"}])
+def test_an_info_completes_the_second_of_two_open_operations(named, monkeypatch: pytest.MonkeyPatch) -> None:
+    write = {"f": "write", "value": 1}
+    rows = [
+        {"type": "invoke", **write},
+        {"type": "invoke", "f": "read"},
+        {"type": "ok", **write},
+        {"type": "info", **named},
+    ]
+    lines = (json.dumps({"process": 0, "value": None, "t": time} | row) + "\n" for time, row in enumerate(rows))
+    one, other = both("".join(lines), monkeypatch, "events")
+    assert one == other
+    assert "completed=3" in other

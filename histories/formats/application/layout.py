@@ -1,6 +1,6 @@
 """Finds the records of each operation, and the order of calls and returns."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from itertools import accumulate, pairwise
 from operator import sub
@@ -112,6 +112,7 @@ def _of_events(reading: Reading, table: Table) -> Layout:
     clients, who = table.joined(fields.get("client", ())), table.joined(fields.get("id") or fields.get("client", ()))
     kinds = {each: "invoke" if word(each) in reading.invocations else word(each) for each in {*types}}
     rows, faults, others, waiting = [], [], [], set()
+    open_count = Counter[Any]()  # In the format `events`, a process may have several operations open.
     invoked = {name for name, kind in zip(f, types, strict=True) if kinds[kind] == "invoke"}
     for row, kind in enumerate(types):
         if who[row] is None and kinds[kind] in ("invoke", "ok", "fail") and (f[row] or kind == kinds[kind]):
@@ -120,13 +121,15 @@ def _of_events(reading: Reading, table: Table) -> Layout:
             faults.append(row)
         elif kinds[kind] == "invoke":
             waiting.add(who[row])
+            open_count[who[row]] = open_count[who[row]] + 1 if table.format == "events" else 1
             rows.append(row)
         elif kind == CONNECT_ERROR:
             continue
-        elif kinds[kind] == "info" and _is_remark(f[row], invoked, is_waiting=who[row] in waiting):
+        elif kinds[kind] == "info" and _is_remark(f[row], invoked, is_waiting=open_count[who[row]] > 0):
             others.append(table.lines[row])
         elif f[row] or (kind is not None and (who[row] in waiting or (known_meaning(kind) and who[row] is not None))):
             waiting.discard(who[row])
+            open_count[who[row]] = max(0, open_count[who[row]] - 1)
             rows.append(row)
         else:
             others.append(table.lines[row])
