@@ -254,7 +254,7 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
 
 
 def _without_violation(record: RunRecord) -> Iterator[Line]:
-    """What the run tested, and the next step. The verdict line has the reason for an inconclusive run."""
+    """The run's coverage and the next step. The verdict line states why a run is inconclusive."""
     if record.grade == "valid":
         yield Line("No violation was found, so there is nothing to explain.")
         return
