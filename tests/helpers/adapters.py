@@ -100,6 +100,21 @@ class Shared(Plain):
         return Client(site)
 
 
+class ForbidsImports(Plain):
+    """Fails if its worker has imported a module between the fork and an operation."""
+
+    inherited = frozenset(sys.modules)
+
+    def connect(self, site):
+        self.client = Client(site)
+        return self
+
+    def invoke(self, op):
+        imported = sys.modules.keys() - self.inherited
+        assert not imported, sorted(imported)
+        return self.client.invoke(op)
+
+
 class Locked(Plain):
     def __init__(self):
         self.lock = threading.Lock()

@@ -103,6 +103,14 @@ def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation(
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("network", ["loopback", "proxies", "namespaces"])
+def test_a_worker_spends_none_of_its_first_timeout_on_imports(network):
+    if reason := missing(network):
+        pytest.skip(reason)
+    assert run(of("ForbidsImports", network=network))
+
+
+@pytest.mark.slow
 def test_an_adapter_that_cannot_be_pickled_is_loaded_by_its_name():
     assert run(of("Locked"))
 

@@ -28,6 +28,12 @@ T = TypeVar("T")
 
 GRACE: Final = 10.0
 """Seconds that a call may take longer than its site allows, before its worker is ended."""
+PRELOADED: Final = ("splitbrain.bench.worlds.processes.shims.seccomp", "encodings.idna")
+"""The modules that a worker would otherwise import before its first connection.
+
+A timeout replaces the worker, and the new worker starts within the timeout of the next operation. On a busy machine
+a slow start therefore causes another timeout, and the client may never reach a server again.
+"""
 
 
 class Worker(NamedTuple):
@@ -76,10 +82,11 @@ class _Child:
     def __init__(self, variables: Mapping[str, str]) -> None:
         (control, its_control), (self.descriptors, its_descriptors) = socket.socketpair(), socket.socketpair()
         self.control = self.line(control)
+        program = f"import {', '.join(PRELOADED)}; from {worker.__name__} import main; main()"
         with its_control, its_descriptors:
             inherited = [its_control.fileno(), its_descriptors.fileno()]
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-u", "-c", f"from {worker.__name__} import main; main()", *map(str, inherited)],
+                [sys.executable, "-P", "-u", "-c", program, *map(str, inherited)],
                 stdin=subprocess.DEVNULL,
                 pass_fds=inherited,
                 start_new_session=True,
