@@ -17,6 +17,7 @@ from splitbrain.bench.worlds.simulated.observer import ObservedSimulator
 from splitbrain.reports.trace.state import states
 from splitbrain.reports.trace.values import encode
 
+BATCHES = 10
 PLANTED = [
     pytest.param(name, bug, marks=LONG) for name in ("primary_backup", "paxos", "sharded") for bug in system(name).bugs
 ]
@@ -84,14 +85,20 @@ def test_a_failure_of_each_system(name, tmp_path):
     assert_recorded(failing_run(name, tmp_path))
 
 
+@pytest.fixture(scope="module")
+def failures():
+    """The test and the fault schedule of each failure among two runs of every planted bug."""
+    tests = (test for name in SYSTEMS for bug in system(name).bugs for test in seeds_and_workloads(name, bug, 2))
+    return [(result.test, result.plan) for result in map(run, tests) if result.found_by]
+
+
 @pytest.mark.slow
 @pytest.mark.long
-@pytest.mark.timeout(1800)
-def test_many_failures_of_bundled_systems(tmp_path):
-    tests = (test for name in SYSTEMS for bug in system(name).bugs for test in seeds_and_workloads(name, bug, 2))
-    failures = [(result.test, result.plan) for result in map(run, tests) if result.found_by]
-    for number, (test, plan) in enumerate(failures):
+@pytest.mark.parametrize("batch", range(BATCHES))
+def test_many_failures_of_bundled_systems(failures, batch, tmp_path):
+    assert len(failures) >= 200
+    for number in range(batch, len(failures), BATCHES):
+        test, plan = failures[number]
         # A run that counts as minimized shows more of its faults.
         recording = Recording(plan, "", minimal=number % 4 > 0)
         assert_recorded(traced_run(test, tmp_path / str(number), recording=recording))
-    assert len(failures) >= 200
