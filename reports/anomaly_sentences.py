@@ -181,8 +181,8 @@ def _of_conditions(case: Case) -> Iterator[str]:
         return
     operation = f"process {culprit.process}'s `{request(culprit, 40)}`{on}"
     outcome = "was rejected" if culprit.output is False else "succeeded"
-    why = f"no linearization of these {case.constraints} operations allows"
-    yield f"{operation} {outcome}{_at(case, culprit)}, which {why}"
+    conclusion = f"these {case.constraints} operations are not linearizable"
+    yield f"{operation} {outcome}{_at(case, culprit)}, so {conclusion}"
 
 
 def _appended_twice(case: Case) -> Iterator[str]:
@@ -229,7 +229,7 @@ def _generic(case: Case) -> str:
     if case.culprit is not None and case.constraints == 1:
         return f"{_did(case, case.culprit)}, which no linearization allows"
     if case.culprit is not None and (shown(case.culprit) or case.culprit.f not in WRITERS):
-        return f"{_did(case, case.culprit)}, which no linearization of {many} allows"
+        return f"{_did(case, case.culprit)}, so {many} are not linearizable"
     return f"there is no linearization of {many}{_of_key(case, ' on ')}"
 
 

@@ -23,7 +23,7 @@ from splitbrain.reports.trace.external.context import WINDOW
 from splitbrain.reports.traffic.observations import FileCall
 
 FAULTS = ("fault", "heal")
-ACKNOWLEDGED = "When the write of 246 was acknowledged"
+ACKNOWLEDGED = "Value 246 at the acknowledgement"
 
 
 def missed(*servers: str) -> MadeRun:

@@ -34,7 +34,7 @@ def test_a_write_that_may_have_come_later_is_not_denied() -> None:
         (3, "read", None, 4, "ok", 1000, 1200),
     ]
     assert headline(steps, "stale read") == (
-        "process 3 read x = 4 at 1.200 s, which no linearization of these 3 operations allows"
+        "process 3 read x = 4 at 1.200 s, so these 3 operations are not linearizable"
     )
 
 
@@ -144,7 +144,7 @@ def test_a_value_that_only_looks_like_a_duplicate() -> None:
         (2, "append", "b", None, "ok", 60, 90),
         (3, "get", None, "abab", "ok", 100, 200),
     ]
-    assert "no linearization of these 4 operations" in headline(steps, "duplicate append")
+    assert "these 4 operations are not linearizable" in headline(steps, "duplicate append")
 
 
 def test_an_append_that_returns_the_value_is_an_observer() -> None:
@@ -195,13 +195,13 @@ def test_text_that_nothing_spells() -> None:
     steps: list[Step] = [(0, "append", "ab", None, "ok", 0, 50), (2, "get", None, "abc", "ok", 100, 200)]
     assert "which no sequence of puts and appends on x produces" in headline(steps, "value nobody wrote")
     steps[1:] = [(1, "append", "ab", None, "ok", 0, 50), (2, "get", None, "abab", "ok", 100, 200)]
-    assert "no linearization of these 3 operations" in headline(steps, "value nobody wrote")
+    assert "these 3 operations are not linearizable" in headline(steps, "value nobody wrote")
 
 
 def test_models_without_sentences_of_their_own_are_described_in_general() -> None:
     steps: list[Step] = [(0, "enqueue", 1, None, "ok", 0, 50), (1, "dequeue", None, 2, "ok", 60, 90)]
     assert headline(steps, "not linearizable") == (
-        "process 1's dequeue on x returned 2 at 0.090 s, which no linearization of these 2 operations allows"
+        "process 1's dequeue on x returned 2 at 0.090 s, so these 2 operations are not linearizable"
     )
 
 

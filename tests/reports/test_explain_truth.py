@@ -189,7 +189,7 @@ def is_swapped_twice(history: History, text: str) -> bool:
 
 
 def is_general(_: History, text: str) -> bool:
-    return "no linearization of" in text
+    return "no linearization of" in text or "are not linearizable" in text
 
 
 CHECKS: tuple[Callable[[History, str], bool], ...] = (

@@ -87,7 +87,7 @@ class WrittenValues:
             return
         kills = [kill for kill in self._kills if missed.acknowledged <= kill.start <= self._responded]
         if facts := missed.at_acknowledgement({kill.family for kill in kills}):
-            yield Field(f"When the write of {missed.value} was acknowledged", "; ".join(facts))
+            yield Field(f"Value {missed.value} at the acknowledgement", "; ".join(facts))
         if missed.has_not_reached(self._reader, self._responded):
             yield Field(f"Value {missed.value} at the failure", f"not found in messages to {self._reader}")
         losses = (
