@@ -25,6 +25,7 @@ from splitbrain.bench.directories.directory import place
 from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.worlds.databases.programs import find, versions
 from splitbrain.bench.worlds.processes.networks.network import missing
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.reports.failure import failure_of
 from splitbrain.systems.database import programs_of
@@ -95,9 +96,9 @@ def measure(case: Case, runs_dir: Path, histories: Path | None) -> Row:
 
 
 def anomaly_of(result: RunResult) -> str:
-    """The name of a wrong answer, or "". A server that crashes or does not recover is not what a case looks for."""
+    """The name of the anomaly, or "". A server that crashes or does not recover is not what a case looks for."""
     failure = failure_of(result)
-    return (failure.anomaly or "wrong answer") if failure and failure.kind == "answer" else ""
+    return anomaly_name(failure.anomaly or "wrong answer") if failure and failure.kind == "answer" else ""
 
 
 def store(result: RunResult, path: Path) -> None:

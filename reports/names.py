@@ -45,8 +45,13 @@ def status_name(status: str) -> str:
 
 
 def shown_facts(facts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
-    """The parameters of a run. They store the mode as `world`, and the mode `real` as `local`."""
-    for name, value in facts:
+    """The parameters of a run. They store the mode as `world`, and the mode `real` as `local`.
+
+    A parameter with several values, such as a database's limits, stores its name only with the first.
+    """
+    name = ""
+    for stored_name, value in facts:
+        name = stored_name or name
         if name == "world":
             yield "mode", value.replace("local", "real", 1)
         elif (name, value) == ("faults", "swarm"):

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import budget_of
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.histories.store import load
-from splitbrain.reports.names import shown_facts, verdict_name
+from splitbrain.reports.names import group_name, shown_facts, verdict_name
 from splitbrain.reports.record import EXACT_REPLAY, NO_PROMISE, RunRecord
 from splitbrain.reports.summary import (
     Line,
@@ -239,8 +239,9 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
     else:
         if shown.violation is not None:
-            if shown.violation.name not in shown.violation.heading:
-                yield Line(f"Failure: {shown.violation.name}", "strong")
+            name = group_name(shown.violation.name)
+            if name not in shown.violation.heading:
+                yield Line(f"Failure: {name}", "strong")
             yield from violation_lines(shown.violation, labelled=True)
             yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
         yield from place_lines(shown.record)

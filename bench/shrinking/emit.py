@@ -11,6 +11,7 @@ from typing import Any, Final, TypeAlias
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.anomaly_names import anomaly_name
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.plan import Aim, Outline, Plan, Stalls
 from splitbrain.nemesis.scene import Scene
@@ -84,7 +85,8 @@ def subject(result: RunResult) -> str:
     failure = failure_of(result)
     assert failure is not None
     has_evidence = any(verdict.evidence for verdict in result.verdicts)
-    return re.sub(r"\W+", "_", failure.anomaly if has_evidence else failure.finder).strip("_").lower()
+    name = anomaly_name(failure.anomaly) if has_evidence else failure.finder
+    return re.sub(r"\W+", "_", name).strip("_").lower()
 
 
 def _imports(tests: Sequence[Test]) -> list[str]:

@@ -1,0 +1,33 @@
+"""Stored runs keep their released identifiers, and the output translates them."""
+
+import pytest
+from seed_search import first, seeds
+
+from splitbrain import run
+from splitbrain.bench.cli import main
+from splitbrain.bench.shrinking.emit import emitted
+from splitbrain.reports.failure import failures_of
+from splitbrain.reports.names import shown_facts
+
+STORED_NAME = "refused, yet visible"
+
+
+def has_stored_name(result):
+    return [failure.name for failure in failures_of(result)] == [STORED_NAME]
+
+
+@pytest.mark.slow
+def test_explain_and_regression_tests_use_the_display_name(tmp_path, capsys):
+    found = first(seeds("versioned", bug="maybe-is-no"), has_stored_name)
+    result = run(found.test, tmp_path / "run")
+
+    assert main.run(["explain", str(result.directory)]) == 1
+    output = capsys.readouterr().out
+    assert "failed write took effect" in output
+    assert STORED_NAME not in output
+    assert "def test_failed_write_took_effect(" in emitted(result)
+
+
+def test_each_value_of_a_parameter_has_a_label():
+    stored = [("limits", "stale reads"), ("", "lost updates"), ("seed", "1")]
+    assert list(shown_facts(stored)) == [("limits", "stale reads"), ("limits", "lost updates"), ("seed", "1")]
