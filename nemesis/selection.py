@@ -40,7 +40,7 @@ DEMANDS = ("old-messages", "patient-clients", "between-writes", "away")
 SIMULATED = ("old-messages", "between-writes")
 """The families and patterns that need the simulator."""
 
-PLANNER = 6
+PLANNER = 7
 """The version of the planner. Raise it when a seed draws other faults, and keep what the earlier versions draw."""
 
 
