@@ -47,6 +47,7 @@ from ..worlds.choice import kind_of_test
 from ..worlds.provenance import differences, host_changes
 from .chosen_run import choose_run
 from .common_options import runs_dir, shrinking
+from .foreign_runs import inspecting
 from .help import Command
 from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
@@ -102,7 +103,12 @@ def command(
     if since is not None and until is not None and since > until:
         raise UsageError("--since is later than --until: swap them")
     wanted = Filter(all=every, nodes=nodes, keys=keys, since=since, until=until)
-    return explain_run(choose_run(recorded, runs_dir), shrink_seconds, events=True, wanted=wanted)
+    directory = choose_run(recorded, runs_dir)
+    click.get_current_context().with_resource(inspecting(directory))
+    if not catalogue.may_load():
+        note = "this run's code is outside the current project, so only its stored data is shown"
+        click.echo(printable(f"note: {note}; if you trust it, rerun it with `{replay_command(directory)}`"), err=True)
+    return explain_run(directory, shrink_seconds, events=True, wanted=wanted)
 
 
 def explain_run(
@@ -122,13 +128,15 @@ def explain_run(
     test = recorded_here(path).test
     results = with_present_command(_results(path, test), path)
     smallest, remarks = _smallest(path), list[Line]()
-    can_shrink = results.violation is not None and kind_of_test(test).repeatable and not test.requests
+    can_rerun = catalogue.may_load() and kind_of_test(test).repeatable
+    can_shrink = results.violation is not None and can_rerun and not test.requests
     will_shrink = can_shrink and _is_worth_shrinking(path, shrink_seconds)
 
     def show_run(remarks: list[Line]) -> None:
         files = [] if events else explain_hint((smallest or results).record, path)
-        files += simulator_hint(test, results.record)
-        remarks = [*remarks, *stale_read_hint(test, results.violation)]
+        if catalogue.may_load():
+            files += simulator_hint(test, results.record)
+            remarks = [*remarks, *stale_read_hint(test, results.violation)]
         files += [Line(f"Report: {path / REPORT}", "dim")] if (path / REPORT).exists() else []
         if verbosity() == "verbose" or (events and verbosity() == "normal"):
             show([*_lines(path, results, smallest, wanted if events else None), *files, *remarks])

@@ -13,6 +13,7 @@ from splitbrain.nemesis.handwritten import is_plan
 from splitbrain.nemesis.selection import PLANNER
 
 from ..allowance import Allowance
+from ..definition.catalogue import may_load
 from ..definition.own_files import hashes, module_file
 from ..definition.paths import command_from, name_from, path_from
 from ..definition.project import ISOLATED, changes_tests
@@ -31,9 +32,11 @@ def recorded_here(directory: Path) -> Recorded:
     Raises RunDirectoryError if it cannot be read.
     """
     recorded = read_recorded(directory)
+    if not may_load():
+        return recorded
     test, paths = recorded.test, recorded.provenance.paths
     _restore_python_path(recorded.provenance.python_path)
-    origin = _origin(paths, directory)
+    origin = original_directory(paths, directory)
     if origin is None:
         return recorded
     moved = replace(
@@ -81,10 +84,20 @@ def repeated(test: Test, path: Path, allowance: Allowance, progress: Callable[[P
 def with_present_command(results: Results, directory: Path) -> Results:
     """The results with a command that works when it is pasted here, and with a promise that it keeps."""
     record, recorded = results.record, recorded_here(directory)
+    if not may_load():
+        return replace(results, record=replace(record, command=replay_command(directory)))
     command, promise = _command(record.command, recorded, directory), record.again
     if changed := changed_files(recorded.provenance.files, hashes(recorded.test)):
         promise = f"runs it again, but perhaps not exactly, because {', and '.join(changed)}"
     return replace(results, record=replace(record, command=command, again=promise))
+
+
+def original_directory(paths: Sequence[str], directory: Path) -> str | None:
+    """The folder from which the recorded paths lead to files: this one, or one above the run or above this one."""
+    for folder in (Path.cwd(), *directory.resolve().parents, *Path.cwd().parents) if paths else ():
+        if all(os.path.isfile(folder / path) for path in paths):
+            return str(folder)
+    return None
 
 
 def _command(stored: str, recorded: Recorded, directory: Path) -> str:
@@ -106,14 +119,6 @@ def _restore_python_path(recorded: str) -> None:
     if "PYTHONPATH" not in os.environ and all(map(os.path.exists, filter(None, folders))) and any(folders):
         os.environ["PYTHONPATH"] = recorded
         sys.path[:0] = map(os.path.abspath, folders)
-
-
-def _origin(paths: Sequence[str], directory: Path) -> str | None:
-    """The folder from which the recorded paths lead to files: this one, or one above the run or above this one."""
-    for folder in (Path.cwd(), *directory.resolve().parents, *Path.cwd().parents) if paths else ():
-        if all(os.path.isfile(folder / path) for path in paths):
-            return str(folder)
-    return None
 
 
 def _name_here(name: str, origin: str, paths: Sequence[str]) -> str:

@@ -52,6 +52,16 @@ def project_table() -> tuple[str, Mapping[str, Any]]:
     return path, _table(path, content) if b"tool.splitbrain" in content else {}
 
 
+def project_root() -> str:
+    """Return the nearest folder that has a `.git` or a `pyproject.toml`, or else the working directory."""
+    folder = os.getcwd()
+    while folder != os.path.dirname(folder):
+        if any(os.path.exists(os.path.join(folder, marker)) for marker in (".git", "pyproject.toml")):
+            return folder
+        folder = os.path.dirname(folder)
+    return os.getcwd()
+
+
 def changes_tests() -> bool:
     """Whether the defaults change the test of `splitbrain run`, so that a printed command has to ignore them."""
     try:

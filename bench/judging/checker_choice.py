@@ -206,11 +206,12 @@ def checkers_of_workload(
 
 def _is_of(run: "Path", chosen: "Workload") -> bool:
     """Whether the run had this workload. Those of users are not imported, so any of them counts as the same."""
-    from ..definition.catalogue import WORKLOADS
+    from ..definition.catalogue import WORKLOADS, without_loading
     from ..directories.directory import read_recorded
 
     try:
-        name = read_recorded(run).test.workload
+        with without_loading():
+            name = read_recorded(run).test.workload
     except RunDirectoryError:
         return False
     return chosen.name == name or {chosen.name, name}.isdisjoint(WORKLOADS)
@@ -233,11 +234,12 @@ def run_of(file: str) -> "Path | None":
 
 def checkers_of_run(history: History, run: "Path", engine: str | None = None) -> CheckerChoice:
     """The checkers of the workload of a run. What is not bundled is not imported: then it is as if nobody knew."""
-    from ..definition.catalogue import WORKLOADS, bundled, system, workload
+    from ..definition.catalogue import WORKLOADS, bundled, system, without_loading, workload
     from ..directories.directory import read_checkers, read_recorded
 
     try:
-        test = read_recorded(run).test
+        with without_loading():
+            test = read_recorded(run).test
     except RunDirectoryError as error:
         return _guessed(history, engine, str(error))
     name = test.workload
