@@ -292,8 +292,8 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=ClearsEarly),
             Bug(
                 "clears-early",
-                "The log is compacted once a majority has executed it, so a lagging replica can no longer learn the "
-                "chosen values (UW dslabs, lab 3: garbage collection).",
+                "The log is compacted once a majority has executed it, so a leader can discard a slot that is still "
+                "open, and crashes when it resends the proposal (UW dslabs, lab 3: garbage collection).",
             ),
         ),
         (
