@@ -47,7 +47,7 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
 
     for line in jobs:
         answer(_row(decoder.decode(line), answer), b"")
-        gc.collect(0)  # Later the garbage of this test would not be in the processor's cache, and take twice as long.
+        gc.collect()  # This test's garbage is still in the CPU cache, and a long run leaves some in old generations.
 
 
 def _row(job: Job, early: Callable[[Row], None]) -> Row:
