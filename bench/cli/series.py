@@ -16,9 +16,10 @@ from splitbrain.reports.names import verdict_label
 from splitbrain.reports.summary import TONES, Line
 from splitbrain.support.units import SECOND
 
+from ..campaign.counting.inconclusive import ONE_IN, objection_to
 from ..campaign.counting.tally import Tally
 from ..campaign.running.early_verdicts import early_sentence, is_certain
-from ..campaign.running.row import NOT_STARTED, Row
+from ..campaign.running.row import INCONCLUSIVE, NOT_STARTED, Row
 from ..campaign.showing.words import counted, excuse_lines, totals
 from ..definition.catalogue import declared_name
 from ..directories.directory import link_latest
@@ -101,6 +102,7 @@ class Series:
         """Show those that were over before one that never was, and how many there were of each grade."""
         for _, row in sorted(self._early.items()):
             self._show(row)
+        self._print(self._campaign_hint())
         if self._verbose:
             show([*totals(self.tally, files=True), Line(counted(self.tally), "strong")])
             return
@@ -120,6 +122,14 @@ class Series:
         """Print a heading for the failure's trace, if lines about other seeds could be mistaken for one."""
         if self._has_output:
             self._print([Line(""), Line(f"Seed {failure.seed} failed:", "strong")])
+
+    def _campaign_hint(self) -> list[Line]:
+        """Advice for a series that does not pass only because a few of its runs were inconclusive."""
+        unpassed = self.tally.grades.keys() - {"valid"}
+        if not self.is_complete or not unpassed or not unpassed.issubset(INCONCLUSIVE) or objection_to(self.tally):
+            return []
+        advice = f"`splitbrain campaign` allows up to {1 / ONE_IN:.0%} of them"
+        return [Line(f"note: any inconclusive run gives exit code {NOT_A_PASS}; {advice}", "dim")]
 
     def _show(self, row: Row) -> None:
         if self.failure is not None:
