@@ -1,8 +1,9 @@
 """One step of a walk, as data."""
 
-from typing import Literal, get_args, get_type_hints
+from typing import Literal, get_args, get_origin, get_type_hints
 
 from msgspec import Struct
+from msgspec.structs import force_setattr
 
 from splitbrain.errors import UsageError
 
@@ -10,6 +11,7 @@ Way = Literal["partition", "kill", "pause"]
 Restarted = Literal["nobody", "survivor", "absent", "all"]
 Ending = Literal["packets", "response", "broadcast"]
 Rule = Literal["none", "restart", "redeliver", "admin"]
+MessageFault = Literal["duplicate", "loss", "delay", "old-messages", "old-requests"]
 
 
 class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_defaults=True):
@@ -39,6 +41,14 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
         rule: An additional fault during the step: `restart` a server after each reply of one class, `redeliver` old
             replies of that class, request an `admin` operation, or `none`.
         reply_class: The message class for the rule, counted from 0 in the order in which servers first reply with them.
+        splits: Whether both servers of the last packet leave and stay connected to each other, while all absent servers
+            return. This replaces `leaves`, `by` and `restarts`, and is ignored with fewer than five servers.
+        loses_quorum: Whether all servers but the leader are down for the failover time before a server leaves, as far
+            as the fault model allows.
+        interrupts_writes: Whether the first server that writes to its disk twice in one handler is killed between the
+            writes.
+        message_faults: The faults that affect random messages while consecutive steps name them: `duplicate`, `loss`,
+            `delay`, `old-messages` (redelivery between servers) or `old-requests` (redelivery from clients).
     """
 
     writes: int = 0
@@ -56,6 +66,10 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
     races: bool = False
     rule: Rule = "none"
     reply_class: int = 0
+    splits: bool = False
+    loses_quorum: bool = False
+    interrupts_writes: bool = False
+    message_faults: tuple[MessageFault, ...] = ()
 
     def __post_init__(self) -> None:
         for name, least in (("writes", 0), ("packets", 1), ("stranded", 0), ("reply_class", 0)):
@@ -64,11 +78,17 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
         for name, words in _WORDS.items():
             if (given := getattr(self, name)) not in words:
                 raise UsageError(f"Scene: {name} is {given!r}: choose from {', '.join(words)}")
+        faults, names = self.message_faults, get_args(MessageFault)
+        if not isinstance(faults, tuple | list) or any(each not in names for each in faults):
+            raise UsageError(f"Scene: message_faults is {faults!r}: expected a list with some of {', '.join(names)}")
+        force_setattr(self, "message_faults", tuple(faults))
 
 
-def needs_nodes(scene: Scene) -> bool:
-    """Whether the scene uses a field that external programs do not support."""
-    return scene.hides or scene.races or scene.rule != "none"
+def node_only_fields(scene: Scene) -> list[str]:
+    """The fields that the scene sets and that external programs do not support."""
+    names = ("hides", "races", "rule", "splits", "loses_quorum", "interrupts_writes", "message_faults")
+    default = Scene()
+    return [name for name in names if getattr(scene, name) != getattr(default, name)]
 
 
-_WORDS = {name: words for name, hint in get_type_hints(Scene).items() if (words := get_args(hint))}
+_WORDS = {name: get_args(hint) for name, hint in get_type_hints(Scene).items() if get_origin(hint) is Literal}

@@ -23,6 +23,7 @@ from ..driving.preparation import deploy, resolve
 from ..driving.rounds import plain_writes
 from .aims import is_traced, leaves_faults_open
 from .node_scenes import node_scenes
+from .scene_variations import with_variations
 from .sizes import given
 
 
@@ -54,7 +55,10 @@ def walking(test: Test, scenes: int, *, has_triggers: bool = False) -> Test:
     elif model.traced:
         drawn = _scenes(_families(test), size, random)
     else:
-        drawn = node_scenes(_families(test), size, random, has_message_classes=not model.sockets)
+        families = _families(test)
+        drawn = node_scenes(families, size, random, has_message_classes=not model.sockets)
+        if test.rules.varies_node_search:
+            drawn = with_variations(drawn, families, size, test.seed, has_message_classes=not model.sockets)
     walk = tuple(replace(scene, group=group) for scene in islice(drawn, scenes))
     return replace(test, plan=Plan((), Outline(test.time), walk=walk))
 

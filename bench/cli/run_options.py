@@ -71,7 +71,7 @@ class Requested:
             from ..campaign.running.tracing import require_traceable  # coverage.py is slow to load
 
             require_traceable(test)
-        fixed = tuple(name for name in SIZES if self.fields.get(name) is not None)
+        fixed = tuple(name for name in (*SIZES, "workload") if self.fields.get(name) is not None)
         return Job(
             test=test, fixed=fixed, budget=budget, pcap=self.pcap, keep_data=self.keep_data, coverage=self.coverage
         )

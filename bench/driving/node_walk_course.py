@@ -4,13 +4,13 @@ Their clients choose a server themselves and retry, so requests cannot be addres
 what each handler sends. A scene can therefore end just as a server is elected or commits, before its peers hear of it.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from splitbrain.nemesis.aiming import tuning
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.nemesis.plan import Plan
-from splitbrain.nemesis.scene import Scene
+from splitbrain.nemesis.scene import MessageFault, Scene
 from splitbrain.systems.system import FaultModel
 
 from ..definition.test import Test
@@ -22,6 +22,8 @@ from .walk_requests import Errand, WalkRequests
 
 _SIDE_FAULT: Final = UNTIL_UNDONE - 1
 """The duration of other faults that the course ends itself. Only one fault per scene lasts `UNTIL_UNDONE`."""
+_ANY_SEQUENCE: Final = 1_000_000
+"""A `writes` trigger without a type fires in a write sequence that has occurred at most `n` times."""
 
 
 class NodeWalkCourse(WalkCourse):
@@ -35,6 +37,7 @@ class NodeWalkCourse(WalkCourse):
         """The absent servers that clients cannot reach, each with its fault."""
         self._redeliveries: dict[str, int] = {}
         """The message class that is being redelivered, with its fault."""
+        self._message_faults: dict[MessageFault, int] = {}
         self._contact = self._members[0]
         """The server that is assumed to respond to all clients."""
         requests.route_to(self._contact)
@@ -97,18 +100,59 @@ class NodeWalkCourse(WalkCourse):
     # The faults
 
     def _play(self, scene: Scene) -> Steps:
+        self._set_message_faults(scene.message_faults)
         if scene.races:
             yield from self._race()
         else:
             self._start_requests(scene)
         armed = self._apply_rule(scene)
+        if scene.interrupts_writes:
+            armed.append(self._arm_kill_between_writes())
         yield from self._await_ending(scene)
         self._outbox += map(Undo, armed)
         self._leader = self._acting_leader(scene)
-        self._change(scene)
+        if scene.loses_quorum:
+            yield from self._lose_quorum()
+        if scene.splits and self._minority >= 2:
+            self._split(scene)
+        else:
+            self._change(scene)
         self._reveal_present()
         if scene.hides:
             yield from self._hide([*self._absent][-1])
+
+    def _split(self, scene: Scene) -> None:
+        """Cut off the leader together with a follower. It still gets responses, but must not commit."""
+        leader, follower = self._talkers()
+        self._requests.forget()
+        self._outbox += map(Undo, self._absent.values())
+        partition = self._inject(family="partition", shape="isolate", on=f"{leader},{follower}", lasts=UNTIL_UNDONE)
+        self._absent = {leader: partition, follower: partition}
+        self._strand_writes(scene, leader)
+
+    def _make_room(self, scene: Scene) -> str:
+        """Servers that left together return together."""
+        before = dict(self._absent)
+        returner = super()._make_room(scene)
+        self._absent = {name: fault for name, fault in before.items() if fault != before.get(returner)}
+        return returner
+
+    def _lose_quorum(self) -> Steps:
+        """Leave the leader alone until its timers expire. Unlike isolated servers, dead ones start no elections."""
+        others = ",".join(name for name in self._members if name != self._leader)
+        self._inject(family="kill", on=others, lasts=self._failover)
+        yield from self._sleep(self._failover + tuning.AT_ONCE)
+
+    def _set_message_faults(self, wanted: Sequence[MessageFault]) -> None:
+        for name, (family, shape, rate, relative_delay) in tuning.MESSAGE_FAULTS.items():
+            is_active = name in self._message_faults
+            if is_active and name not in wanted:
+                self._outbox.append(Undo(self._message_faults.pop(name)))
+            elif not is_active and name in wanted:
+                delay = int(relative_delay * self._failover)
+                self._message_faults[name] = self._inject(
+                    family=family, shape=shape, rate=rate, delay=delay, lasts=_SIDE_FAULT
+                )
 
     def _await_ending(self, scene: Scene) -> Steps:
         """Keep a write in flight, because a client may give up during an election and leave nothing to commit."""
@@ -146,9 +190,14 @@ class NodeWalkCourse(WalkCourse):
             )
 
     def _arm_restart(self, servers: str, message_class: str, nth: int) -> int:
-        """The sender is back at once, so the messages on their way still reach it."""
-        sent = Trigger(moment="after_send", type=message_class, node=servers, n=nth, after=self._now)
-        fault = Fault(unit=next(self._units), family="kill", on="trigger", at=sent, lasts=tuning.AT_ONCE)
+        return self._arm_kill(Trigger(moment="after_send", type=message_class, node=servers, n=nth, after=self._now))
+
+    def _arm_kill_between_writes(self) -> int:
+        return self._arm_kill(Trigger(moment="writes", node=",".join(self._members), n=_ANY_SEQUENCE, after=self._now))
+
+    def _arm_kill(self, trigger: Trigger) -> int:
+        """The server is back at once, so the messages on their way still reach it."""
+        fault = Fault(unit=next(self._units), family="kill", on="trigger", at=trigger, lasts=tuning.AT_ONCE)
         self._outbox.append(Arm(fault))
         return fault.unit
 
@@ -167,7 +216,8 @@ class NodeWalkCourse(WalkCourse):
     def _hide(self, server: str) -> Steps:
         """Otherwise retries give both sides of the partition the same commands, and their logs do not diverge."""
         yield from self._sleep(tuning.BEFORE_HIDING)
-        self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=server, lasts=_SIDE_FAULT)
+        side = ",".join(name for name, fault in self._absent.items() if fault == self._absent[server])
+        self._hidden[server] = self._inject(family="partition", shape="isolate-fully", on=side, lasts=_SIDE_FAULT)
 
     def _reveal_present(self) -> None:
         self._outbox += [Undo(self._hidden.pop(server)) for server in self._present if server in self._hidden]

@@ -6,7 +6,7 @@ from itertools import cycle, islice
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.plan import Plan
-from splitbrain.nemesis.scene import needs_nodes
+from splitbrain.nemesis.scene import node_only_fields
 from splitbrain.reports.words import counted
 from splitbrain.systems.system import System
 
@@ -30,8 +30,10 @@ class WalkPlan(PlanKind):
         scenes = prepared.plan.walk
         if not prepared.kind.repeatable:
             raise UsageError("quorum churn requires simulated mode: use --mode simulated")
-        if prepared.system.fault_model.traced and any(map(needs_nodes, scenes)):
-            raise UsageError("Scene: external programs do not support `hides`, `races` or `rule`: remove them")
+        if prepared.system.fault_model.traced:
+            unsupported = [name for scene in scenes for name in node_only_fields(scene)]
+            if unsupported:
+                raise UsageError(f"Scene: external programs do not support `{unsupported[0]}`: remove it")
         group = scenes[0].group
         members = sum(group in ("", each) for each in prepared.deployment.groups.values())
         if not members:

@@ -84,6 +84,10 @@ def plainer_scenes(result: RunResult) -> Proposals:
 
 _SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
     lambda scene: replace(scene, rule="none", reply_class=0),
+    lambda scene: replace(scene, message_faults=()),
+    lambda scene: replace(scene, interrupts_writes=False),
+    lambda scene: replace(scene, loses_quorum=False),
+    lambda scene: replace(scene, splits=False),
     lambda scene: replace(scene, races=False),
     lambda scene: replace(scene, restarts="nobody", by="partition"),
     lambda scene: replace(scene, writes=min(scene.writes, 1)),

@@ -1,11 +1,12 @@
 """All chances and limits of the search, each with its reason. Times are nanoseconds."""
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
+from ..family import Family
 from ..plan import Move
-from ..scene import Ending, Restarted, Rule, Way
+from ..scene import Ending, MessageFault, Restarted, Rule, Way
 
 # Sharing the work (bench/aiming/scheduler.py)
 
@@ -148,6 +149,15 @@ RULE_FAMILIES: Final[dict[Rule, str]] = {"restart": "kill", "redeliver": "old-me
 REPLY_CLASSES: Final = (0, 0, 0, 1, 2, 3)
 """The reply class of a rule. The first replies of a run are usually votes or promises."""
 
+# Variations of a search of nodes and services (bench/aiming/scene_variations.py, workload_choice.py)
+
+SPLITS, QUORUM_LOSSES, INTERRUPTED_WRITES = (0, 0.5, 0.9), (0, 0, 0.3), (0, 0, 0, 0, 1)
+"""The probabilities of these variations in a step. Each style picks one."""
+MESSAGE_FAULT_SHARES: Final = (0, 0.5, 0.5)
+"""The probability of each message fault. Each run picks one."""
+WORKLOADS: Final = ("register", "kv", "kv")
+"""The workloads that runs take in turn. Their number is coprime to `NODE_WALK_EVERY`, so quorum churn gets each."""
+
 # Runs with stalls (bench/aiming/stalls.py, stall_blame.py)
 
 SHORTEST_STALL, LONGEST_STALL = 20 * MILLISECOND, 400 * MILLISECOND
@@ -214,6 +224,25 @@ BEFORE_HIDING: Final = 15 * MILLISECOND
 """The time in which stranded writes reach an isolated server, and its last responses reach their clients."""
 RACE_PAUSE, REDELIVERY_INTERVAL = 1 / 3, 1 / 50
 """The pause before a race and the time between two redeliveries, relative to the system's failover time."""
+
+
+class MessageFaultSettings(NamedTuple):
+    """The fields of a `Fault`, with its delay relative to the system's failover time."""
+
+    family: Family
+    shape: str
+    rate: float
+    relative_delay: float
+
+
+MESSAGE_FAULTS: Final[dict[MessageFault, MessageFaultSettings]] = {
+    "duplicate": MessageFaultSettings("messages.duplicate", "", 0.3, 0.02),
+    "loss": MessageFaultSettings("messages.loss", "servers", 0.1, 0),
+    "delay": MessageFaultSettings("messages.delay", "servers", 0.1, 1),
+    "old-messages": MessageFaultSettings("old-messages", "servers", 1.0, REDELIVERY_INTERVAL),
+    "old-requests": MessageFaultSettings("old-messages", "requests", 1.0, 0.05),
+}
+"""The faults behind `Scene.message_faults`. They are mild enough for a bare majority to make progress."""
 
 # The course of an aimed run (aimer.py, bench/driving/aimed_course.py)
 

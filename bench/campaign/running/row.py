@@ -110,7 +110,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
 
     def as_run(self, planned: Test) -> Test:
         """The planned test with all that a search has chosen for this run."""
-        test = replace(planned, **dict(self.effort.sizes)) if self.effort else planned
+        sizes = dict(self.effort.sizes) if self.effort else {}
+        test = replace(planned, workload=self.workload, **sizes)
         return test if self.plan is None else replace(test, seed=self.seed, options=self.options, plan=self.plan)
 
     @property

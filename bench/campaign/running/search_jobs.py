@@ -13,7 +13,8 @@ from splitbrain.reports.sites import RunSites
 from ...aiming.aims import is_traced
 from ...aiming.scheduler import Scheduler, kinds_of
 from ...aiming.site_table import SiteTable, key_of, read_table, write_tables
-from ...definition.test import run_id
+from ...aiming.workload_choice import may_choose_workload, workload_of_run
+from ...definition.test import Test, run_id
 from ...directories.names import SITES
 from .job import Job
 from .row import Row
@@ -34,6 +35,7 @@ class SearchJobs:
         only: Collection[RunKind] = get_args(RunKind),
     ) -> None:
         self._runs, self._tests = runs, len(tests) or 1
+        self._chooses_workload = {place for place, job in enumerate(tests) if may_choose_workload(job.test, job.fixed)}
         kinds = [kinds_of(job.test) for job in tests]
         searched = {place: job for place, job in enumerate(tests) if kinds[place] != ("drawn",)}
         self._keys = {place: key_of(job.test) for place, job in searched.items() if is_traced(job.test)}
@@ -53,14 +55,13 @@ class SearchJobs:
     def planned(self, job: Job) -> Job:
         """The job as the search wants it. It must be the first one that is ready."""
         number, place = divmod(job.number, self._tests)
+        if place in self._chooses_workload:
+            job = _with_test(job, replace(job.test, workload=workload_of_run(number)))
         if place not in self._schedulers:
             return job
         turn = self._schedulers[place].next_test(number, job.test)
-        directory = job.directory and str(Path(job.directory).with_name(run_id(turn.test)))
         blames = turn.test.plan is not None
-        return replace(
-            job, test=turn.test, directory=directory, effort=turn.effort, blames=blames, unplaced=turn.unplaced
-        )
+        return replace(_with_test(job, turn.test), effort=turn.effort, blames=blames, unplaced=turn.unplaced)
 
     def tell(self, row: Row) -> None:
         """A job has ended."""
@@ -74,3 +75,8 @@ class SearchJobs:
         tables = {key: self._schedulers[place].final_table((last - place) / self._tests) for place, key in keys}
         if tables:
             write_tables(self._runs, tables)
+
+
+def _with_test(job: Job, test: Test) -> Job:
+    directory = job.directory and str(Path(job.directory).with_name(run_id(test)))
+    return replace(job, test=test, directory=directory)

@@ -66,6 +66,7 @@ def test_a_walk_uses_only_the_requested_faults():
     scenes = walking(Test("paxos", faults="partition", seed=1), 300).plan.walk
     used = {(each.by, each.restarts, each.races, each.rule) for each in scenes}
     assert used == {("partition", "nobody", False, "none")}
+    assert not any(each.loses_quorum or each.interrupts_writes or each.message_faults for each in scenes)
 
 
 @pytest.mark.slow

@@ -1,0 +1,115 @@
+"""Connected minorities, loss of quorum, interrupted writes, message faults, and the workload of a search."""
+
+import json
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import Outline, Plan, Scene, Test, run
+from splitbrain.bench.aiming.walks import walking
+from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.running.plan import CampaignPlan
+from splitbrain.bench.campaign.running.search_jobs import SearchJobs
+from splitbrain.bench.cli.main import run as command
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.aiming import tuning
+from splitbrain.nemesis.scene import node_only_fields
+
+COMMIT = Scene(writes=1, ends_at="response")
+SPLIT = replace(COMMIT, splits=True)
+QUORUM_LOSS = Scene(writes=1, packets=4, leaves="follower", loses_quorum=True)
+VARIATIONS = {"splits", "loses_quorum", "interrupts_writes", "message_faults"}
+
+
+def churn(*scenes, servers=5, seed=1, **options):
+    plan = Plan([], Outline("30s"), walk=scenes)
+    return run(Test("paxos", plan=plan, servers=servers, clients=6, keys=4, seed=seed, **options))
+
+
+def effects(result, family):
+    assert result.grade == "valid"
+    return [each for each in result.record.effects if each.family == family and each.count]
+
+
+def planned_jobs(job, folder, runs=30):
+    plan = CampaignPlan(tests=(job,))
+    search = SearchJobs(plan.tests, folder)
+    return [search.planned(plan.job(number)) for number in range(runs)]
+
+
+@pytest.mark.parametrize(("servers", "sizes"), [(5, [1, 2, 1]), (3, [1, 1, 1])])
+def test_a_split_leaves_a_majority_connected(servers, sizes):
+    result = churn(COMMIT, SPLIT, COMMIT, servers=servers)
+    first, split, last = effects(result, "partition")
+    assert [len(each.on.split(",")) for each in result.timing.chosen] == sizes
+    assert (first.stopped, split.stopped) == (split.started, last.started)
+
+
+def test_a_loss_of_quorum_leaves_only_the_leader_running():
+    (kill,) = effects(churn(COMMIT, COMMIT, QUORUM_LOSS), "kill")
+    assert len(kill.targets) == 4
+
+
+def test_a_kill_falls_between_two_writes():
+    kills = effects(churn(COMMIT, *[Scene(ends_at="response", interrupts_writes=True)] * 6), "kill")
+    assert kills
+    assert all(each.writes for each in kills)
+
+
+@pytest.mark.parametrize("name", tuning.MESSAGE_FAULTS)
+def test_a_message_fault_lasts_while_consecutive_steps_name_it(name):
+    faulty = replace(COMMIT, message_faults=[name])
+    result = churn(faulty, faulty, faulty, COMMIT)
+    (fault,) = effects(result, tuning.MESSAGE_FAULTS[name].family)
+    ends_of_steps = [each.begins for each in result.timing.chosen if each.family == "partition"]
+    assert fault.started < ends_of_steps[0] < ends_of_steps[2] < fault.stopped < ends_of_steps[3]
+
+
+@pytest.mark.parametrize("given", ["loss", ["lose"], None])
+def test_unknown_message_faults_are_rejected(given):
+    with pytest.raises(UsageError, match="expected a list with some of duplicate"):
+        Scene(message_faults=given)
+
+
+@pytest.mark.parametrize(("planner", "expected"), [(6, set()), (7, VARIATIONS)])
+def test_variations_depend_on_the_planner(planner, expected):
+    walks = [walking(Test("paxos", seed=seed, planner=planner), 70).plan.walk for seed in range(10)]
+    used = {name for walk in walks for scene in walk for name in node_only_fields(scene)}
+    assert used & VARIATIONS == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("bug", "scene"),
+    [("counts-twice", replace(SPLIT, stranded=2, message_faults=["duplicate"])), ("leads-twice", QUORUM_LOSS)],
+)
+def test_variations_expose_bugs_to_clients(bug, scene):
+    results = (churn(*[scene, COMMIT] * 4, bug=bug, seed=seed, goal="linearizable") for seed in range(100))
+    assert any("linearizable" in each.found_by for each in results)
+
+
+@pytest.mark.parametrize("faults", ["swarm", "kill"])
+def test_later_runs_also_use_the_kv_workload(faults, tmp_path):
+    job = Job(test=Test("paxos", faults=faults))
+    jobs = planned_jobs(job, tmp_path)
+    assert {each.test.workload for each in jobs[: tuning.RANDOM_RUNS_FIRST]} == {"register"}
+    assert {each.test.workload for each in jobs[tuning.RANDOM_RUNS_FIRST :]} == {"register", "kv"}
+    for each in jobs:  # A campaign rebuilds the test from its row to save and shrink it.
+        assert CampaignPlan(tests=(job,)).job_of(without_result(each, "invalid", "")).test == each.test
+
+
+@pytest.mark.parametrize(
+    ("system", "fields"),
+    [("paxos", {"planner": 6}), ("paxos", {"world": "local"}), ("exactly_once", {"workload": "register"})],
+)
+def test_other_searches_keep_their_workload(system, fields, tmp_path):
+    assert {each.test.workload for each in planned_jobs(Job(test=Test(system, **fields)), tmp_path)} == {"register"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("options", "uses_kv"), [([], True), (["--workload", "register"], False)])
+def test_naming_the_default_workload_keeps_it(options, uses_kv, tmp_path):
+    size = ["--seeds", "24", "--operations", "20", "--faults", "none", "-j1"]
+    assert command(["campaign", "paxos", *size, *options, "--runs-dir", str(tmp_path)]) == 0
+    lines = next(tmp_path.rglob("results.jsonl")).read_text().splitlines()
+    assert any(json.loads(line)["workload"] == "kv" for line in lines) == uses_kv
