@@ -1,7 +1,10 @@
 // The addresses of sockets. The bench carries only IPv4, so each address of IPv6 that a machine has stands for one:
 //
 //     ::  0.0.0.0        ::ffff:a.b.c.d  a.b.c.d        ::1  127.255.255.6
+//
+// So does the path of a Unix socket, if it has the form "a.b.c.d:port" (unix_endpoints.hpp).
 #pragma once
+#include <arpa/inet.h>
 #include <netinet/in.h>
 
 #include "../handover.hpp"
@@ -10,18 +13,51 @@ namespace tracer {
 
 inline const uint32_t loopback_six = htonl(0x7fffff06);
 
-// The port is at the same place in the addresses of both families.
+// The port is at the same place in the addresses of IPv4 and IPv6.
 union Address {
     sockaddr_in6 six;
     sockaddr_in four;
     sockaddr any;
+    struct {
+        sa_family_t family;
+        char path[sizeof "255.255.255.255:65535"];
+    } local;
 
-    socklen_t size() const { return any.sa_family == AF_INET6 ? sizeof six : sizeof four; }
+    socklen_t size() const {
+        if (any.sa_family == AF_UNIX) return sizeof local.family + strlen(local.path) + 1;
+        return any.sa_family == AF_INET6 ? sizeof six : sizeof four;
+    }
     bool is_mapped() const { return any.sa_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&six.sin6_addr); }
 };
 
+inline std::string text_of(Place place) {
+    return std::string(inet_ntoa({place.address})) + ":" + std::to_string(ntohs(place.port));
+}
+
+// The inverse of `text_of`.
+inline std::optional<Place> place_in_path(const std::string& path) {
+    size_t colon = path.find(':');
+    in_addr host;
+    if (colon == std::string::npos || inet_pton(AF_INET, path.substr(0, colon).c_str(), &host) != 1) return {};
+    Place place{host.s_addr, htons(strtoul(path.c_str() + colon + 1, nullptr, 10))};
+    if (!place.port || text_of(place) != path) return {};
+    return place;
+}
+
+// The path in a bind or connect of a Unix socket; "" for an abstract or invalid address.
+inline std::string load_unix_path(const Thread& thread) {
+    constexpr size_t start = sizeof(sa_family_t);
+    socklen_t size = thread.argument(2);
+    return size > start ? load_text(thread, thread.argument(1) + start, size - start) : "";
+}
+
 inline Address address_of(Place place, int family) {
     Address address{};
+    if (family == AF_UNIX) {
+        address.local.family = AF_UNIX;
+        text_of(place).copy(address.local.path, sizeof address.local.path - 1);
+        return address;
+    }
     address.four = {sa_family_t(family), place.port, {family == AF_INET6 ? 0 : place.address}};
     if (family != AF_INET6 || !place.address) return address;
     address.six.sin6_addr.s6_addr32[2] = htonl(0xffff);
@@ -60,6 +96,10 @@ inline Address load_address(const Thread& thread, int family, Word pointer, sock
 
 // The address in the second argument, whose size is in the third.
 inline Address load_address(const Thread& thread, int family) {
+    if (family == AF_UNIX) {
+        if (auto place = place_in_path(load_unix_path(thread))) return address_of(*place, AF_INET);
+        throw Refusal{ENOENT};
+    }
     return load_address(thread, family, thread.argument(1), thread.argument(2));
 }
 

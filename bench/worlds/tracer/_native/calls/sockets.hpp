@@ -4,7 +4,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
-#include "addresses.hpp"
+#include "other_sockets.hpp"
 #include "transfers.hpp"
 
 namespace tracer {
@@ -55,6 +55,7 @@ inline void connect_local_socket(Thread& thread, const Channel& socket) {
     if (execute(thread, SYS_connect) < 0) return;
     remark_if_socket_is_outside(thread, thread.argument(1), thread.argument(2));
     pid_t listener = socket.option<ucred>(SO_PEERCRED).pid;  // 0 for the bench
+    note_unix_connection(thread, listener);
     auto& own = thread.node().processes;
     auto is_listener = [&](const Process& process) { return process.id == listener; };
     if (listener && std::none_of(own.begin(), own.end(), is_listener)) nodes_share_sockets = true;

@@ -1,0 +1,30 @@
+// A Unix stream socket whose path is a server's endpoint, such as "198.18.0.2:7000", travels over the simulated network.
+// It becomes an `Endpoint` when it is bound or connected, and has no file. Other Unix sockets stay the kernel's.
+#pragma once
+#include "connections.hpp"
+
+namespace tracer {
+
+// The new endpoint, or null unless this bind or connect has such a socket and such a path.
+inline Endpoint* adopt_unix_socket(Thread& thread, const Channel& socket) {
+    if (!thread.process.host || socket.option<int>(SO_DOMAIN) != AF_UNIX) return nullptr;
+    if (socket.option<int>(SO_TYPE) != SOCK_STREAM || !place_in_path(load_unix_path(thread))) return nullptr;
+    Endpoint& end = add_endpoint(thread, thread.argument(0));
+    end.options[{SOL_SOCKET, SO_DOMAIN}] = AF_UNIX;
+    end.options[{SOL_SOCKET, SO_PROTOCOL}] = 0;
+    end.options[{SOL_SOCKET, SO_REUSEADDR}] = 1;  // Unix sockets have no TIME_WAIT
+    return &end;
+}
+
+inline void bind_other_socket(Thread& thread, Channel& socket) {
+    if (Endpoint* end = adopt_unix_socket(thread, socket)) return bind_endpoint(thread, socket, *end);
+    if (socket.option<int>(SO_DOMAIN) == AF_UNIX) note_unix_binding(thread);
+    bind_socket(thread, socket);
+}
+
+inline void connect_other_socket(Thread& thread, Channel& socket) {
+    if (Endpoint* end = adopt_unix_socket(thread, socket)) return connect_endpoint(thread, socket, *end);
+    connect_socket(thread, socket);
+}
+
+}  // namespace tracer
