@@ -77,7 +77,7 @@ def detail(unit: Unit) -> str:
         pace = f", released at {fault.bandwidth / 1000:,.1f} kB/s" if fault.bandwidth else ""
         return cut(unit.grudge) + share + pace
     if fault.family == "partition":
-        return f"{cut(unit.grudge)} ({fault.shape or 'one way'})"
+        return f"{cut(unit.grudge)} ({fault.shape or 'one way'})" + (" (rejecting)" if fault.reject else "")
     links = "all" if fault.on == "all" else len(unit.grudge)
     shape = "messages between servers" if fault.shape == "servers" else fault.shape
     which = f" of {' '.join(filter(None, (fault.type, shape)))}" if fault.type or shape else ""

@@ -98,6 +98,8 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         linger: The minimum time that an outage continues after the failover. With 0, it continues for all of `lasts`.
         timeout: A longer timeout for the operations that are invoked during the fault. For `patient-clients`, every
             second client waits this long, and no response is required.
+        reject: Whether a partition refuses and resets TCP connections, like a firewall's REJECT rule, instead of
+            silently dropping their packets. Only for external programs.
     """
 
     unit: int = UNNUMBERED
@@ -116,6 +118,7 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     outage: bool = False
     linger: int = 0
     timeout: int = 0
+    reject: bool = False
 
     if TYPE_CHECKING:
 
@@ -123,7 +126,7 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
             self, *, unit: int = UNNUMBERED, family: Family, at: Duration | Trigger, lasts: Duration, on: str = "all",
             shape: str = "", rate: float = 0.0, delay: Duration = 0, jitter: Duration = 0, bandwidth: int = 0,
             type: str = "", until: Trigger | None = None, by: Duration = 0, outage: bool = False, linger: Duration = 0,
-            timeout: Duration = 0,
+            timeout: Duration = 0, reject: bool = False,
         ) -> None: ...  # fmt: skip
 
     def __post_init__(self) -> None:

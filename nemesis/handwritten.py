@@ -137,6 +137,8 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
         yield '`lasts` must be a positive duration, such as "2s"'
     if fault.outage and fault.family not in ("partition", "kill", "pause"):
         yield "only a partition, a kill or a pause can be an `outage`"
+    if fault.reject and fault.family != "partition":
+        yield "`reject` only applies to partitions: remove it, or use packets.reset"
     if fault.linger and not fault.outage:
         yield "`linger` only applies to outages: add `outage` or remove `linger`"
     if fault.linger < 0 or fault.timeout < 0:

@@ -62,7 +62,9 @@ class Links(Protocol):
     """The directions between nodes. The effect counts the messages or packets that a fault has hit."""
 
     def cut(self, src: str, dst: str, effect: Effect) -> None: ...
-    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None: ...
+    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
+        """Begin any other fault on this link, including a partition that rejects connections."""
+
     def mend(self, src: str, dst: str, unit: int) -> None:
         """End the unit's fault on this link, and release the messages that it has kept back."""
 

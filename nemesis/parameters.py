@@ -43,6 +43,8 @@ class Parameters:
     """Whether the servers tell which of them leads."""
     is_inspected: bool
     """Whether the nodes are objects in the simulator, so that a fault can wait for any of their steps."""
+    can_reset: bool = False
+    """Whether the servers are external programs whose network can reset connections."""
     suite: int | None = None
     """If one long operation is the whole test, its length without faults, or 0 if it fails even then."""
     sudden_ends: float = 0

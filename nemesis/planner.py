@@ -12,6 +12,7 @@ from splitbrain.systems.random_streams import derive, stream
 
 from .aiming.tuning import LONGEST_STALL, OF_TIMEOUT, SHORTEST_STALL
 from .combinations import combined
+from .connection_errors import with_connection_errors
 from .demands import demands
 from .everyday_faults import everyday_plan, is_everyday, named_faults
 from .family import OF_APPLICATIONS
@@ -31,7 +32,9 @@ from .selection import NONE, SIMULATED, SWARM, allowed, demanded, is_swarm, pars
 def draw_plan(test: Parameters) -> Plan:
     """The plan of a test. Raises UsageError if its faults do not exist, or are beyond the fault model."""
     is_application = test.model.application and test.model.traced
-    return _of_application(test) if is_application and test.version >= 5 and not test.schedule else _usual(test)
+    if is_application and test.version >= 5 and not test.schedule:
+        return _of_application(test)
+    return with_connection_errors(_usual(test), test)
 
 
 def plan_with(faults: tuple[Fault, ...], test: Parameters) -> Plan:

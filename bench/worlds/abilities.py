@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.family import DISKS, PACKETS, PROCESSES, Family
+from splitbrain.nemesis.fault import Fault
 
 from ..definition.network_names import CAPTURING, CARRIED, NETWORKS
 from ..definition.test import Test
@@ -35,6 +36,11 @@ class Abilities(Struct, frozen=True, kw_only=True):
     """Whether the servers and their network run under the tracer."""
     lacks: Mapping[str, str] = {}
     """Further families and patterns that it cannot inject, each with the reason and what to do."""
+
+    @property
+    def can_reset(self) -> bool:
+        """Whether it can refuse and reset the connections of external servers."""
+        return self.database and "packets.reset" in self.carried
 
 
 def of_processes(test: Test) -> Abilities:
@@ -100,6 +106,15 @@ def require_families(able: Abilities, test: Test, families: Collection[str]) -> 
     disks = [family for family in (*DISKS, "power", "corruption") if family in families]
     if disks and not able.database:
         raise UsageError(f"faults: {', '.join(disks)} applies only to external servers: use the disk.* faults instead")
+
+
+def require_rejections(able: Abilities, faults: Collection[Fault]) -> None:
+    """Raises UsageError for a rejecting partition, unless the world can reset connections."""
+    if not able.can_reset and any(fault.reject for fault in faults):
+        raise UsageError(
+            "faults: `reject` needs external servers, in simulated mode or with --network namespaces or proxies: "
+            "choose one of these, or remove it"
+        )
 
 
 def require_not_lacking(able: Abilities, names: Collection[str]) -> None:

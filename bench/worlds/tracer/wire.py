@@ -23,6 +23,8 @@ SLOWEST: Final = MILLISECOND // 2
 LONG_CUT: Final = 5 * SECOND
 """Only a packet that has waited for so long waits for its sender's backoff too."""
 LONGEST_BACKOFF: Final = 120 * SECOND
+REFUSAL_DELAY_NS: Final = 25 * MILLISECOND
+"""How long a rejecting partition takes to refuse a connection. It bounds the cost of a retry loop without a pause."""
 
 
 class Flag(IntEnum):
@@ -172,6 +174,9 @@ class Wire(Link):
 
     def arrive(self, receiver: int, flag: int, data: bytes, sent: int) -> None:
         packet = Packet(receiver, flag, data, sent)
+        if self.rejects():
+            self._reject(packet)
+            return
         if data and self._passes is not None and not self._passes(self, packet):
             self._lose(packet)
             packet = Packet(receiver, Flag.RST, sent=sent)
@@ -227,6 +232,15 @@ class Wire(Link):
     def _lose(self, packet: Packet) -> None:
         if self._tap is not None:
             self._tap.lost(packet)
+
+    def _reject(self, packet: Packet) -> None:
+        """Reset both ends. If only the sender were reset, a client could wait forever for a rejected response."""
+        if packet.flag == Flag.SYN:
+            self._timers.call(REFUSAL_DELAY_NS, self._loop.reset_sender, packet.receiver)
+            return
+        self._lose(packet)
+        self._deliver(Packet(packet.receiver, Flag.RST, sent=packet.sent))
+        self._loop.reset_sender(packet.receiver)
 
     def _is_held(self, packet: Packet) -> bool:
         """A hold lets handshakes pass, as in real time."""

@@ -9,9 +9,10 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.processes.networks.backlog import Backlog, Segment
+from splitbrain.bench.worlds.processes.networks.backlog import Backlog
 from splitbrain.bench.worlds.processes.networks.network import missing, network_of
 from splitbrain.bench.worlds.processes.networks.round_trips import RoundTrips
+from splitbrain.bench.worlds.processes.networks.segment import Segment
 from splitbrain.bench.worlds.processes.networks.valve import PACED, Valve
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND

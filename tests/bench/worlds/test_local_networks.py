@@ -88,6 +88,31 @@ def test_a_cut_connection_stalls_and_goes_on_when_it_is_mended(
     assert made.take_counts() == {}
 
 
+@pytest.mark.parametrize("pair", ["namespaces", "proxies"], indirect=True)
+def test_a_rejecting_partition_fails_old_and_new_connections(
+    pair: tuple[Network, socket.socket, socket.socket],
+) -> None:
+    made, one, other = pair
+    made.disturb("a", "b", Fault(unit=7, family="partition", at=0, lasts=1, reject=True))
+    one.send(b"lost")
+    for end in (one, other):
+        end.settimeout(PATIENCE)
+        with pytest.raises(ConnectionResetError):
+            end.recv(10)
+    with made.new_socket("b") as listener, made.new_socket("a") as refused, made.new_socket("a") as accepted:
+        listener.bind((made.address("b"), 0))
+        listener.listen()
+        place = made.route("a", "b", listener.getsockname())
+        refused.settimeout(PATIENCE)
+        with pytest.raises(ConnectionError):
+            refused.connect(place) or refused.recv(1)  # A proxy has to accept the connection first.
+        assert not arrives(listener, 0)
+        made.mend("a", "b", 7)
+        accepted.connect(place)
+        assert arrives(listener)
+    assert made.take_counts() == {7: 2}
+
+
 def test_a_cut_in_one_direction_lets_the_other_through(pair: tuple[Network, socket.socket, socket.socket]) -> None:
     made, one, other = pair
     made.cut("a", "b", 0)

@@ -123,6 +123,45 @@ def test_after_a_long_cut_only_the_old_connection_waits_for_its_backoff(mended: 
     assert dict(pair.run(60)) == {"old": echoed, "new": mended + 1}
 
 
+@pytest.mark.parametrize("direction", [("client", "server"), ("server", "client")])
+def test_a_rejecting_partition_fails_calls_and_spares_idle_connections(direction: tuple[str, str], pair: Pair) -> None:
+    during = "at(1.5); attempt('echoed', lambda: echo(used)); attempt('connected', dial)"
+    pair.start("client", f"at(0.5); used, idle = dial(), dial(); {during}; at(3); echo(idle); echo(dial()); say('ok')")
+    pair.run(1)
+    pair.relay.disturb(*direction, Fault(unit=0, family="partition", at=0, lasts=1, reject=True))
+    assert [word for word, _ in pair.run(2)] == ["ConnectionResetError", "ConnectionRefusedError"]
+    pair.relay.mend(*direction, 0)
+    assert pair.run(4)[2:] == [["ok", 3]]
+    assert pair.relay.take_counts()[0] >= 2
+
+
+UNIX_SERVER = """
+listener = socket.socket(socket.AF_UNIX)
+listener.bind("198.18.0.1:7001")
+listener.listen()
+end = socket.socket(fileno=listener._accept()[0])
+assert (end.family, end.getsockname()) == (socket.AF_UNIX, "198.18.0.1:7001")
+end.sendall(end.recv(1))
+"""
+
+
+def test_a_unix_socket_at_an_endpoint_travels_over_the_network(pair: Pair) -> None:
+    pair.start("server", UNIX_SERVER)
+    connect = "at(0.5); end = socket.socket(socket.AF_UNIX); end.connect('198.18.0.1:7001')"
+    pair.start("client", f"{connect}; at(1.5); echo(end); say(end.getpeername())")
+    pair.run(1)
+    pair.relay.cut("client", "server", 0)
+    pair.run(2)
+    pair.relay.mend("client", "server", 0)
+    assert pair.run(3) == [["198.18.0.1:7001", 2]]
+
+
+def test_other_unix_paths_remain_files(pair: Pair) -> None:
+    paths = ["198.18.0.1:7002", "198.18.0.1:7000.sock", "198.18.0.1:72536", "198.18.0.1:", "./198.18.0.1:7000"]
+    pair.start("client", f"for path in {paths}: attempt('in', lambda: socket.socket(socket.AF_UNIX).connect(path))")
+    assert [word for word, _ in pair.run(1)] == ["ConnectionRefusedError", *["FileNotFoundError"] * 4]
+
+
 def test_data_behind_a_cut_is_lost_with_the_power_of_its_sender(pair: Pair) -> None:
     pair.start("client", "at(0.5); end = dial(); at(1.5); attempt('echoed', lambda: echo(end))")
     pair.run(1)

@@ -50,6 +50,7 @@ class Link:
 
     def __init__(self) -> None:
         self.cuts: dict[int, int] = {}
+        self._rejecting: set[int] = set()
         self.valve = Valve()
         self._rules: dict[int, Rule] = {}
         self._gone: Counter[int] = Counter()
@@ -60,7 +61,10 @@ class Link:
 
     def disturb(self, fault: Fault, random: Random) -> None:
         """Have what passes be late, as the fault says. `random` is for this fault alone."""
-        if fault.family == "links.hold":
+        if fault.reject:
+            self._rejecting.add(fault.unit)
+            self.cut(fault.unit)
+        elif fault.family == "links.hold":
             self.valve.hold(fault, random)
         else:
             self._rules[fault.unit] = Rule(fault, random)
@@ -69,7 +73,14 @@ class Link:
         """End what a unit does."""
         rule = self._rules.pop(unit, None)
         self._gone[unit] += self.cuts.pop(unit, 0) + (rule.count if rule else 0)
+        self._rejecting.discard(unit)
         self.valve.mend(unit, now)
+
+    def rejects(self) -> bool:
+        """Whether a partition rejects a TCP packet that is here now. If so, the packet is counted."""
+        if self._rejecting:
+            self.cuts[min(self._rejecting)] += 1
+        return bool(self._rejecting)
 
     def stops(self) -> bool:
         """Whether a cut stops a packet that is here now. The first unit that cuts counts it."""

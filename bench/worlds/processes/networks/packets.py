@@ -49,10 +49,12 @@ class Way:
     While it is not `faulty`, packets may go straight through.
     """
 
-    __slots__ = ("_gone", "_latest", "_rules", "cuts", "faulty")
+    __slots__ = ("_gone", "_latest", "_rules", "cuts", "faulty", "rejecting")
 
     def __init__(self) -> None:
         self.cuts: dict[int, int] = {}
+        self.rejecting: set[int] = set()
+        """The cuts that also reset the connection of each dropped packet."""
         self.faulty = False
         self._rules: dict[int, Rule] = {}
         self._latest = 0
@@ -65,11 +67,16 @@ class Way:
 
     def disturb(self, fault: Fault, random: Random) -> None:
         """Do to packets what the fault says from now on; `random` is for it alone."""
-        self._rules[fault.unit] = Rule(fault, random)
+        if fault.reject:
+            self.rejecting.add(fault.unit)
+            self.cut(fault.unit)
+        else:
+            self._rules[fault.unit] = Rule(fault, random)
         self.faulty = True
 
     def mend(self, unit: int) -> None:
         """End what a unit does. What is late already stays late."""
+        self.rejecting.discard(unit)
         rule = self._rules.pop(unit, None)
         count = self.cuts.pop(unit, 0) + (rule.count if rule else 0)
         if count:

@@ -163,6 +163,9 @@ def listening(address: str = LOOPBACK) -> socket.socket:
 
 async def connect(near: Ends, there: ProxiedLink, back: ProxiedLink, place: Place | None = None) -> None:
     """Connect somebody with the node at the end of a link, and carry what both say until one of them ends it."""
+    if there.rejects():
+        reset(near[1])
+        return
     await there.opened()
     try:
         target = place or there.target
@@ -184,7 +187,7 @@ async def carry(source: Ends, sink: Ends, link: ProxiedLink) -> None:
     with suppress(OSError):
         while chunk := await source[0].read(CHUNK):
             due = link.due(len(chunk), time.monotonic_ns())
-            if due is None:
+            if due is None or link.rejects():
                 for _, writer in (source, sink):
                     reset(writer)
                 break

@@ -30,7 +30,7 @@ class RoundTrips:
 
     def begin(self, src: str, dst: str, unit: int, now: int, fault: Fault | None = None) -> None:
         """A fault is in force on the link from now on; None stands for a cut."""
-        if fault is None or (fault.family == "links.hold" and fault.rate in (0, 1)):
+        if fault is None or fault.reject or (fault.family == "links.hold" and fault.rate in (0, 1)):
             delay = inf
         elif fault.family == "packets.delay":
             delay = fault.delay - fault.jitter

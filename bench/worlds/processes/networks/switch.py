@@ -26,6 +26,7 @@ from .helper_process import obey, opened
 from .namespaces import Spaces
 from .packets import Way
 from .pcap import Capture
+from .segment import RST, Segment, is_tcp
 
 _SOL_PACKET: Final = 263
 _PACKET_IGNORE_OUTGOING: Final = 23
@@ -108,7 +109,9 @@ class Switch:
             route = routes.get(frame[26:34])
             if route is None:
                 continue
-            if passing := route.backlog.take(frame) if route in self._held else frame:
+            if route.way.rejecting and is_tcp(frame):
+                self._reject(Segment(frame), port, route)
+            elif passing := route.backlog.take(frame) if route in self._held else frame:
                 self._pass(passing, route)
 
     def release(self) -> float | None:
@@ -126,6 +129,13 @@ class Switch:
         times = [due for route in self._held if (due := route.backlog.due) is not None]
         times += [self._late[0][0]] if self._late else []
         return max(0, min(times) - now) / 1e9 if times else None
+
+    def _reject(self, segment: Segment, source: socket.socket, route: Route) -> None:
+        """Drop the segment, and reset both ends of its connection."""
+        route.way.cuts[min(route.way.rejecting)] += 1
+        self._send(segment.reset_for_receiver(), route.out)
+        if not segment.flags & RST:
+            self._send(segment.reset_for_sender(), source)
 
     def _pass(self, frame: bytes, route: Route) -> None:
         if not route.way.faulty:

@@ -131,6 +131,10 @@ public:
         if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end, flag);
     }
 
+    void reset_sender(int64_t receiver) {
+        if (End* end = connections_.find(receiver)) connections_.deliver_signal(*end->peer, Flag::rst);
+    }
+
     void leave_gap(int64_t receiver) {
         if (End* end = connections_.find(receiver)) end->has_gap = true;
     }
