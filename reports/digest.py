@@ -10,16 +10,13 @@ from .names import verdict_label
 from .record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, Finding, RunRecord
 from .story import Story
 from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
-from .trace.schema import CONTEXT, ESSENTIAL
-from .trace.table import conclusion_lines, table_lines
+from .trace.table import conclusion_lines, state_lines, table_lines
 from .violation import HANDOUT, Violation
 from .words import clipped, counted, either, plain
 
 PASS_ROWS: Final = 5
 FAILURE_ROWS: Final = 24
 """The rows of the screen for a run that passed, and for any other run. One more row says that it is running."""
-FEWEST_EVENTS: Final = 8
-"""So many key events are shown even if they do not fit."""
 SHORT: Final = 5
 """Evidence of so few lines is never cut."""
 
@@ -110,12 +107,11 @@ def counterexample(record: RunRecord, violation: Violation, room: int, rows: Row
     described = zip(record.findings, finding_lines(record), strict=True)
     others = [(finding, line) for finding, line in described if violation.sentence not in line.text][:1]
     findings = [line for _, line in others]
-    conclusions = [*place_lines(record), *conclusion_lines(story, brief=True)]
-    room -= sum(map(rows, (first, *findings, *conclusions))) + bool(story.sentences)
-    least = max(FEWEST_EVENTS, sum(step.rank == ESSENTIAL for step in story.sentences))
-    evidence = _shortened(evidence, violation.crux, room - min(least, len(story.sentences)), rows)
-    most = max(least, min(room - sum(map(rows, evidence)), sum(step.rank < CONTEXT for step in story.sentences)))
-    table = list(table_lines(story, record.started_at, width, most))
+    conclusions = [*place_lines(record), *conclusion_lines(story)]
+    table = [*table_lines(story.main_rows, record.started_at, width), *state_lines(story, width)]
+    evidence = _shortened(
+        evidence, violation.crux, room - sum(map(rows, (first, *findings, *conclusions, *table))), rows
+    )
     unlisted = (line for finding, line in others if not _is_listed(finding, table))
     return [first, *evidence, *table, *unlisted, *conclusions]
 

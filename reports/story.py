@@ -4,12 +4,12 @@ from typing import Final
 
 import msgspec
 
-from .trace.rows import Row
+from .trace.rows import Cells, Row
 
 Scalar = bool | int | float | str | None
 
-POINT_OF_NO_RETURN: Final = "Point of no return"
-"""The label of a conclusion that only detailed output shows."""
+MOST_ROWS: Final = 14
+"""The number of key events that the terminal shows without `-v`."""
 
 
 class Sentence(msgspec.Struct, frozen=True, kw_only=True):
@@ -33,6 +33,23 @@ class Sentence(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def as_row(self) -> Row:
         return self.row or Row(self.node, self.text, "", "")
+
+
+class TableRow(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A row of the terminal's table. `kind` is that of its event. Only `-v` shows a row that `is_minor`."""
+
+    time: int
+    cells: Cells
+    kind: str = ""
+    is_failure: bool = False
+    is_minor: bool = False
+
+
+class StalledNode(msgspec.Struct, frozen=True):
+    """A node at a liveness failure, with facts such as `leader`, `synced=false` and `timers: tick`."""
+
+    name: str
+    facts: tuple[str, ...]
 
 
 class StateChange(msgspec.Struct, frozen=True):
@@ -90,6 +107,20 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     trails: tuple[Trail, ...] = ()
     raised: tuple[int, ...] = ()
     needs_no_fault: bool = False
+    table: tuple[TableRow, ...] = ()
+    stalled_nodes: tuple[StalledNode, ...] = ()
+
+    @property
+    def rows(self) -> list[TableRow]:
+        """The rows of the table. Releases up to 0.8 stored only `sentences`."""
+        if self.table:
+            return list(self.table)
+        best_first = sorted(self.sentences, key=lambda step: (not step.is_failure, step.rank, -step.time))
+        return [_stored_row(step, is_minor=step in best_first[MOST_ROWS:]) for step in self.sentences]
+
+    @property
+    def main_rows(self) -> list[TableRow]:
+        return [row for row in self.rows if not row.is_minor]
 
     @property
     def turning(self) -> int:
@@ -99,3 +130,9 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
         time = min((each.time for each in self.sentences if each.time >= self.lost), default=self.lost)
         number = sum(each.time <= time for each in self.sentences)
         return number if 1 < number < len(self.sentences) else 0  # The first and the last step turn nothing.
+
+
+def _stored_row(step: Sentence, *, is_minor: bool) -> TableRow:
+    place, label, detail, effect = step.as_row
+    cells = Cells(place, label, note=detail, effects=(effect,) if effect else ())
+    return TableRow(time=step.time, cells=cells, is_failure=step.is_failure, is_minor=is_minor)

@@ -127,10 +127,11 @@ def finding_lines(record: "RunRecord") -> Iterator[Line]:
 def story_lines(record: "RunRecord", width: int) -> Iterator[Line]:
     """The table of key events, and the conclusions."""
     if record.story is not None:
-        from .trace.table import conclusion_lines, table_lines
+        from .trace.table import conclusion_lines, state_lines, table_lines
 
         yield from (Line(""), Line("Key events:", "strong"))
-        yield from table_lines(record.story, record.started_at, width)
+        yield from table_lines(record.story.rows, record.started_at, width)
+        yield from state_lines(record.story, width)
         yield from conclusion_lines(record.story)
 
 

@@ -7,7 +7,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.story import POINT_OF_NO_RETURN
 from splitbrain.reports.trace.conclusions import with_field, with_required_faults
 from splitbrain.reports.trace.fault_fields import faults_field
 from splitbrain.reports.trace.key_events import with_keys, with_ranked_faults
@@ -65,10 +64,7 @@ def with_point_of_no_return(trace: Trace, trials: Trials) -> Trace:
     if time is None:
         return trace
     trace = with_keys(trace, {events[time].id: Key("point of no return", ESSENTIAL)})
-    trace = with_field(
-        trace,
-        Field(POINT_OF_NO_RETURN, f"{milliseconds(time - trace.origin)} ms, with the same faults", events[time].id),
-    )
+    trace = with_field(trace, Field("Point of no return", f"{milliseconds(time - trace.origin)} ms", events[time].id))
     return replace(trace, conclusions=replace(trace.conclusions, point_of_no_return=events[time].id))
 
 

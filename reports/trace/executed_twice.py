@@ -57,8 +57,18 @@ def _effects(
             if operation.f == "swap" and not _moves_value(change, writes):
                 continue
             others = (each for each in writes if each is not operation and each.invoked <= event.time)
-            if event.id in requests or (operation.f != "txn" and not any(_may_cause(change, each) for each in others)):
+            is_only_cause = operation.f != "txn" and not any(_may_cause(change, each) for each in others)
+            if event.id in requests or (is_only_cause and not _rolls_back(event, change)):
                 yield event, change
+
+
+def _rolls_back(event: Event, effect: Change) -> bool:
+    """Return whether a position or counter of the server decreases, as when an old snapshot is installed.
+
+    The values that such an event sets were copied, and not produced by executing an operation.
+    """
+    variables = (each for each in event.changes if each is not effect and not each.is_on_disk and len(each.path) == 2)
+    return any(type(each.before) is type(each.after) is int and each.after < each.before for each in variables)
 
 
 def _on_one_server(

@@ -8,15 +8,17 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.nemesis.family import KILLS
 
 from ..failure import failure_of
+from ..implied_values import refused
 from ..judged_run import JudgedRun
 from ..operation_values import written
 from ..record import Crash, Finding
 from ..suspects import one_key_of
 from ..violation import HANDOUT
-from ..words import name
+from ..words import name, show
 from .values import encode, words_in
 
 MOST_OTHERS: Final = 6
+MOST_EXPECTED_WRITES: Final = 2
 _BLOCKING: Final = frozenset({"partition", "messages.loss", "messages.hold", "links.hold", "old-messages", *KILLS})
 
 
@@ -28,6 +30,8 @@ class Focus:
     culprit: Operation | None = None
     conflicting: tuple[Operation, ...] = ()
     """The operation that the culprit contradicts, and the write whose value it returned."""
+    expected_writes: tuple[Operation, ...] = ()
+    """The writes of the values that the culprit should have observed."""
     others: tuple[Operation, ...] = ()
     """The last of the counterexample's other operations."""
     keys: tuple[str, ...] = ()
@@ -38,7 +42,7 @@ class Focus:
 
     @property
     def operations(self) -> tuple[Operation, ...]:
-        return (*filter(None, [self.culprit]), *self.conflicting, *self.others)
+        return (*filter(None, [self.culprit]), *self.conflicting, *self.expected_writes, *self.others)
 
 
 def focus_of(run: JudgedRun) -> Focus:
@@ -73,9 +77,24 @@ def _of_failure(run: JudgedRun) -> Focus:
         time=failure.time,
         culprit=culprit,
         conflicting=tuple(each for each in conflicting.values() if each is not culprit),
+        expected_writes=_expected_writes(run, culprit, contradicted),
         others=tuple(others[-MOST_OTHERS:]),
         keys=_keys(culprit) if key is None else (name(key),),
     )
+
+
+def _expected_writes(run: JudgedRun, culprit: Operation | None, contradicted: list[Operation]) -> tuple[Operation, ...]:
+    """Return the write behind the contradicted operation, and then the writes of the other allowed results."""
+    if culprit is None or run.violation is None:
+        return ()
+    writes = [each for each in contradicted if written(each) is not None] or list(_writers(run, [*contradicted]))
+    missing = set(run.violation.allowed) - {show(written(each)) for each in writes}
+    for other in reversed(run.history.operations):
+        is_candidate = other.key == culprit.key and other.invoked <= (culprit.completed or 0)
+        if is_candidate and not refused(other) and written(other) is not None and show(written(other)) in missing:
+            missing.remove(show(written(other)))
+            writes.append(other)
+    return tuple(each for each in writes if each is not culprit)[:MOST_EXPECTED_WRITES]
 
 
 def _writers(run: JudgedRun, reads: list[Operation | None]) -> Iterator[Operation]:

@@ -21,7 +21,7 @@ from ..words import duration, encodable, show
 from . import steps
 from .history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
 from .index import with_handlers
-from .schema import COMPLETES, FORMAT, UNCAUGHT, Change, Event, FileCall, Message, Node, Send, Trace, Window
+from .schema import AFTER_SYNC, COMPLETES, FORMAT, UNCAUGHT, Change, Event, FileCall, Message, Node, Send, Trace, Window
 from .sources import Sources
 from .steps import ABSENT, HANDLED, FileWrite, Observed, Step
 from .values import encode, payload_text, segment
@@ -241,7 +241,7 @@ def _message(subject: msgspec.Struct) -> Message:
 def _details(step: Step) -> dict[str, str]:
     details = {
         UNCAUGHT: step.uncaught,
-        "written after the sync": ", ".join(step.after_sync),
+        AFTER_SYNC: ", ".join(step.after_sync),
         "sync covers": _file_names(step.syncs),
         "sync not finished": _file_names([file for file in step.files if file.syncing]),
     }

@@ -4,7 +4,6 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from itertools import islice, takewhile
 from typing import Final
 
-from msgspec import UNSET
 from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
@@ -15,7 +14,8 @@ from ..record import Crash
 from .focus import Focus
 from .index import Index, has_content
 from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, UNCAUGHT, Change, Conclusions, Event, Json, Key, Trace
-from .values import encode, has_key, words_in
+from .stalls import stall_events
+from .values import encode, has_key, is_key, words_in
 
 LAST: Final = 3
 """How many of the latest events of one sort are selected, such as the writers of the key on one server."""
@@ -62,12 +62,16 @@ class _Selection:
     def trace(self) -> Trace:
         focus = self._focus
         self._add([self._failure], ESSENTIAL, "the failure")
-        if focus.culprit is not None and focus.stalled_since is not None:
-            self._select_stalled_operation(focus.culprit)
+        stall_start = self._stall_start()
+        if stall_start is not None:
+            self._select_stall(stall_start)
         elif focus.culprit is not None:
             self._handler = self._select_operation(focus.culprit, ESSENTIAL)
         for rank, operation in enumerate(focus.conflicting):
             self._select_operation(operation, min(rank, IMPORTANT))
+        for operation in focus.expected_writes:
+            self._select_operation(operation, IMPORTANT)
+            self._add([self._outcome(operation)], ESSENTIAL, "write of the expected value")
         for operation in focus.others:
             self._select_operation(operation, IMPORTANT)
         self._select_violations()
@@ -76,11 +80,12 @@ class _Selection:
         if involved.isdisjoint(self._index.servers):
             involved.update(self._index.servers)
         for server in self._index.servers:
-            self._select_writers(server, IMPORTANT if server in involved else RELEVANT)
+            rank = IMPORTANT if server in involved else RELEVANT
+            self._select_writers(server, rank if stall_start is None else CONTEXT)
             if server in involved or focus.stalled_since is not None:
                 self._select_last_changes(server)
                 self._select_disk_losses(server)
-        for operation in focus.conflicting:
+        for operation in (*focus.conflicting, *focus.expected_writes):
             self._select_carriers(operation)
         self._select_leader_changes(involved)
         self._select_rival_elections()
@@ -89,7 +94,11 @@ class _Selection:
         self._select_faults(involved)
         trace = with_keys(self._index.trace, self._keys)
         return replace(
-            trace, failure=self._failure.id, keys=focus.keys, conclusions=Conclusions(look_at=self._look_at())
+            trace,
+            failure=self._failure.id,
+            stall_start=None if stall_start is None else stall_start.id,
+            keys=focus.keys,
+            conclusions=Conclusions(look_at=self._look_at()),
         )
 
     def _add(self, events: Iterable[Event | None], rank: int, reason: str) -> None:
@@ -116,8 +125,8 @@ class _Selection:
         invocation, completion = index.invocations.get(operation.index), index.completions.get(operation.index)
         received = [event for event in index.during(operation.index) if event.sender and has_content(event)]
         replies = [event for event in received if event.kind == "deliver"]
-        has_response = completion is not None and operation.outcome != "info" and completion.id <= self._last
-        self._add([completion if has_response else invocation], rank, "operation in the counterexample")
+        outcome = self._outcome(operation)
+        self._add([outcome], rank, "operation in the counterexample")
         self._add([invocation, completion], CONTEXT, "operation in the counterexample")
 
         requests = index.requests(operation.index)
@@ -129,7 +138,7 @@ class _Selection:
         for request in (*effective[:1], *effective[-2:]):
             is_executed = any(map(self._changes_key, request.changes)) or not self._focus.keys
             self._add([request], rank + (1 if is_executed else 2), "request of an operation in the counterexample")
-        if not has_response or not replies:
+        if outcome is invocation or not replies:
             return None
 
         # A client that asks a quorum makes its result from the last reply of each server.
@@ -150,6 +159,12 @@ class _Selection:
             return index.by_id.get(responder.cause)
         return responder
 
+    def _outcome(self, operation: Operation) -> Event | None:
+        """Return the completion of an operation, or its invocation if it got no response before the failure."""
+        completion = self._index.completions.get(operation.index)
+        has_response = completion is not None and operation.outcome != "info" and completion.id <= self._last
+        return completion if has_response else self._index.invocations.get(operation.index)
+
     def _select_traffic(self, response: Event, rank: int) -> None:
         """Where no handler is known: the node's last message from each peer, and its last lost message to each."""
         index = self._index
@@ -164,17 +179,20 @@ class _Selection:
         """The client's event that sent the request behind a reply; the reply itself if there is none nearby."""
         return next((cause for cause in islice(self._index.causes(reply), 2) if cause.node == reply.node), reply)
 
-    def _select_stalled_operation(self, operation: Operation) -> None:
-        index = self._index
-        self._add([index.invocations.get(operation.index)], ESSENTIAL, "first operation that was not served")
-        self._add([index.completions.get(operation.index)], RELEVANT, "first operation that was not served")
-        requests = [event for event in index.requests(operation.index) if event.id <= self._last]
-        last = _last_of_each(requests, _link)
-        self._add(last, RELEVANT, "last request of the waiting client to this server")
-        self._add(_last_of_each(last, _behaviour), IMPORTANT, "last request of the waiting client to this server")
-        dropped = (receipt for request in last for receipt in index.receipts(request) if receipt.kind == "drop")
-        self._add(dropped, IMPORTANT, "dropped after the last request of the waiting client")
-        self._handler = next((event for event in reversed(last) if event.code), None)
+    def _stall_start(self) -> Event | None:
+        """Return the invocation of the stuck operation, or else the first event of the stall."""
+        culprit, since = self._focus.culprit, self._focus.stalled_since
+        if since is None:
+            return None
+        if culprit is not None and culprit.index in self._index.invocations:
+            return self._index.invocations[culprit.index]
+        return next((event for event in self._events if event.time >= since), self._failure)
+
+    def _select_stall(self, start: Event) -> None:
+        for events, rank, reason in stall_events(self._index, start, self._failure):
+            self._add(events, rank, reason)
+        requests = [] if start.operation is None else self._index.requests(start.operation)
+        self._handler = next((event for event in reversed(requests) if event.code and event.id <= self._last), None)
 
     def _select_violations(self) -> None:
         """The failure and the first broken invariant, the handlers before them, and what led to these."""
@@ -192,15 +210,15 @@ class _Selection:
                 self._handler = handler
             causes = (each for each in index.causes(handler) if each.message is None or has_content(each))
             self._add(islice(causes, LAST), rank, "led to the violation")
-            fields = {_field(change) for change in handler.changes}
+            fields = {change.variable for change in handler.changes}
             for server in index.servers:
-                earlier = (each for each in index.at(server, 0, handler.id - 1) if not _is_boot(each))
-                writers = [each for each in earlier if not fields.isdisjoint(map(_field, each.changes))]
+                earlier = (each for each in index.at(server, 0, handler.id - 1) if not each.is_first_start)
+                writers = [each for each in earlier if any(change.variable in fields for change in each.changes)]
                 self._add(writers[-1:], rank + (server != handler.node), "changed the same field before the violation")
 
     def _select_exceptions(self) -> None:
         raised = [each for each in self._events if each.errors and each.node in self._index.servers]
-        raised = [each for each in raised if UNCAUGHT in each.details or not _is_boot(each)]
+        raised = [each for each in raised if UNCAUGHT in each.details or not each.is_first_start]
         distinct = _last_of_each(raised, lambda event: event.errors[-1])
         self._add(distinct[-LAST:], RELEVANT, "exception")
         for operation in self._focus.operations[:2]:
@@ -212,7 +230,7 @@ class _Selection:
         """The server's last changes of the key or of its shard, with their causes and their dropped messages."""
         handler = self._handler if self._is_responder(server) else None
         last = self._last if handler is None else handler.id
-        events = [event for event in reversed(self._index.at(server, 0, last)) if not _is_boot(event)]
+        events = [event for event in reversed(self._index.at(server, 0, last)) if not event.is_first_start]
         writers = (event for event in events if any(map(self._changes_key, event.changes)))
         for age, writer in enumerate(islice(writers, LAST)):
             self._add([writer], rank + bool(age) - (handler is not None), "changed the key or its container")
@@ -225,7 +243,7 @@ class _Selection:
 
     def _changes_key(self, change: Change) -> bool:
         keys = self._focus.keys
-        if change.path in self._shard_paths or any(_is_key(segment, keys) for segment in change.path[1:]):
+        if change.path in self._shard_paths or any(is_key(segment, keys) for segment in change.path[1:]):
             return True
         # A name on disk often has a prefix, as in `value/x`. A number there is mostly a position in a log.
         if change.is_on_disk and has_key(change.path[1:], [key for key in keys if not key.isdigit()]):
@@ -239,16 +257,16 @@ class _Selection:
         """The last change of each field. Of a subnode, such as a replicated log, only the last change of any."""
         last: dict[object, Event] = {}
         for event in self._index.at(server, 0, self._last):
-            for change in () if _is_boot(event) else event.changes:
+            for change in () if event.is_first_start else event.changes:
                 if not change.is_on_disk:
                     subnode, slash, _ = change.path[1].rpartition("/")
-                    last[subnode if slash else _field(change)] = event
+                    last[subnode if slash else change.variable] = event
         is_stall = self._focus.stalled_since is not None
         for event in _last_of_each(sorted(last.values(), key=lambda each: each.id), _behaviour)[-2 * LAST :]:
-            is_telling = (is_stall or not self._focus.keys) and (event.kind != "timer" or len(event.changes) > 1)
+            is_telling = not is_stall and not self._focus.keys and (event.kind != "timer" or len(event.changes) > 1)
             self._add([event], RELEVANT if is_telling else CONTEXT, "last change of a field")
             if is_stall:
-                self._select_context(event, RELEVANT)
+                self._select_context(event, CONTEXT)
 
     def _select_context(self, event: Event, rank: int) -> None:
         """The causes of a selected change, and those of its messages that were dropped or had no effect."""
@@ -268,11 +286,14 @@ class _Selection:
         for kill in [kill for kill in kills if kill.changes or kill.files][-1:]:
             paths = {change.path for change in kill.changes}
             writes = [each for each in events if each.id < kill.id and any(it.path in paths for it in each.changes)]
-            self._add([kill, *writes[-1:]], IMPORTANT, "write that a kill lost")
+            unsynced = [each for each in writes if not each.synced and has_key(each.changes, self._focus.keys)]
+            self._add([kill, *(unsynced or writes)[-1:]], IMPORTANT, "write that a kill lost")
         if kills:
             restarts = [event for event in events if event.kind == "start" and event.id > kills[-1].id]
             self._add([kills[-1], *restarts], CONTEXT, "last kill of an involved server")
+            recovered = restarts[-1].id if restarts else self._last
             deletions = [event for event in events if event.kind != "kill" and _deletes_from_disk(event)]
+            deletions = [event for event in deletions if event.id <= recovered or event.files]
             for event in deletions[-2:]:
                 may_have_key = event.files or any(map(self._removes_key, event.changes))
                 self._add([event], IMPORTANT if may_have_key else CONTEXT, "deleted or replaced data on disk")
@@ -291,6 +312,10 @@ class _Selection:
         for event in _last_of_each(carriers[::-1], lambda event: (event.node, event.kind)):
             rank = IMPORTANT if self._is_responder(event.node) else CONTEXT if event.kind == "deliver" else RELEVANT
             self._add([event], rank, "first message with the written value")
+        if operation in self._focus.expected_writes:
+            undelivered = [event for event in reversed(carriers) if event.kind in ("drop", "hold")]
+            first = _last_of_each(undelivered, lambda event: event.node)
+            self._add(first, ESSENTIAL, "undelivered message with the expected value")
 
     def _select_leader_changes(self, involved: Collection[str]) -> None:
         nodes = self._index.trace.nodes
@@ -406,24 +431,11 @@ def _behaviour(event: Event) -> Hashable:
     return event.kind, _type(event), event.code
 
 
-def _field(change: Change) -> tuple[str, ...]:
-    """The variable of a change, or its attribute: `store.data` for `store.data.x`, but `log` for `log[3]`."""
-    return (*change.path[:2], *(segment for segment in change.path[2:3] if segment.startswith(".")))
-
-
-def _is_key(segment: str, keys: Sequence[str]) -> bool:
-    return segment.removeprefix("[b'").strip(".[]'\"") in keys
-
-
 def _has_entry(value: object, keys: Sequence[str]) -> bool:
     """Whether nested mappings have an entry for one of the keys."""
     if not isinstance(value, dict) or "$" in value:
         return False
-    return any(_is_key(segment, keys) or _has_entry(item, keys) for segment, item in value.items())
-
-
-def _is_boot(event: Event) -> bool:
-    return event.kind == "start" and event.fault is None and all(each.before is UNSET for each in event.changes)
+    return any(is_key(segment, keys) or _has_entry(item, keys) for segment, item in value.items())
 
 
 def _is_missed(receipt: Event) -> bool:

@@ -1,15 +1,20 @@
 """The events that `splitbrain explain` prints: one changed field per line, with locations and source excerpts."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from textwrap import dedent, wrap
 from typing import Final
 
+from msgspec.structs import replace
+
+from ..story import TableRow
 from ..summary import Line
 from ..words import clipped, counted, printable
+from .effects import file_text, ordered_changes
 from .index import Index
-from .rows import change_text, file_text, message_text, ordered_changes, row_of
+from .row_context import RowContext
+from .rows import LONGEST, cells_of, change_text, field_texts, message_text
 from .schema import Call, Change, Event, FinalState, Json, Location, Trace
 from .state import field_changes, state_after
 from .table import Columns, milliseconds
@@ -25,6 +30,7 @@ MOST_CALLEES: Final = 4
 """Besides its handler, so many functions of an event are shown with their source. As many again are only named."""
 
 MOST_VARIABLES: Final = 16
+LONGEST_VALUE: Final = 120
 _INDENT: Final = " " * 6
 
 
@@ -80,12 +86,12 @@ class _Printer:
         self._printed: set[Call] = set()
 
     def events(self, events: Sequence[Event]) -> Iterator[Line]:
-        rows = [(event.time, row_of(event)._replace(effect="")) for event in events]
+        rows = list(map(self._row, events))
         columns = Columns.fitting(rows, self._trace.origin, self._width)
         yield from [columns.header] if events else []
-        for event, (time, row) in zip(events, rows, strict=True):
-            yield from columns.lines(time, row, is_failure=event.id == self._trace.failure, most=4)
-            yield from self._details(event)
+        for event, row in zip(events, rows, strict=True):
+            yield from columns.lines(row)
+            yield from self._wrapped(self._details(event))
 
     def source(self, event: Event) -> Iterator[Line]:
         """The handler, and the functions that are the rarest in the trace or took the rarest paths."""
@@ -118,11 +124,19 @@ class _Printer:
             return
         yield self._labelled("timers", ", ".join(final.timers) or "none")
         yield self._labelled("inbound", counted(final.in_flight, "message"))
-        yield from (self._labelled("task", task) for task in final.tasks)
+        yield from self._wrapped(self._labelled("task", task) for task in final.tasks)
         fields = field_changes(Change(("memory",), "set", after=memory)) if memory else ()
         in_order = sorted(fields, key=lambda field: ("/" in field.path[1], len(field.path)))
         lines = [self._labelled("state", f"{path_text(field.path)} = {text(field.after)}") for field in in_order]
-        yield from self._first(lines, MOST_VARIABLES)
+        yield from self._wrapped(self._first(lines, MOST_VARIABLES))
+
+    def _row(self, event: Event) -> TableRow:
+        """Return a row with every field of the message. The effects follow on separate lines."""
+        message = event.sends[0].message if event.kind == "send" and event.sends else event.message
+        fields = tuple(field_texts(message)) if message else ()
+        cells = replace(cells_of(event, RowContext()), fields=fields, required_fields=len(fields), effects=())
+        cells = replace(cells, payload="", note=f"{cells.payload} {cells.note}".strip())  # A note is never truncated.
+        return TableRow(time=event.time, cells=cells, is_failure=event.id == self._trace.failure)
 
     def _rarest_first(self, calls: Sequence[Call]) -> list[Call]:
         """Takes turns between the rarest paths through a function and the most rarely called functions."""
@@ -131,7 +145,7 @@ class _Printer:
         return list(dict.fromkeys(call for pair in zip(by_path, by_function, strict=True) for call in pair))
 
     def _details(self, event: Event) -> Iterator[Line]:
-        if event.message is not None and len(event.message.data) > 2 * self._width:  # The row has only its start.
+        if event.message is not None and len(event.message.data) > LONGEST:  # The row has only its start.
             parts = wrap(printable(event.message.data), self._width - len(self._labelled("data", ".").text))
             yield from self._first([self._labelled("data", part) for part in parts])
         if event.code:
@@ -139,7 +153,7 @@ class _Printer:
         if event.previous_role is not None and event.kind not in ("role", "kill"):
             yield self._labelled("role", f"{event.previous_role or 'none'} → {event.role or 'none'}")
         changes = [each for each in ordered_changes(event, self._trace.keys) if not (event.files and each.is_on_disk)]
-        yield from self._first([self._labelled("state", self._change(each), each.at) for each in changes])
+        yield from self._first([self._labelled("state", change_text(each, LONGEST_VALUE), each.at) for each in changes])
         files = () if event.kind == "file" else event.files
         yield from self._first([self._labelled("file", f"{file_text(each)} {each.data}", each.at) for each in files])
         if event.synced:
@@ -148,11 +162,6 @@ class _Printer:
         yield from (Line(f"{_INDENT}raised  {error}", "unsure") for error in event.errors)
         for label, value in event.details.items():
             yield from (Line(f"{_INDENT}{label}: {clipped(line, 400)}", "dim") for line in value.splitlines()[:20])
-
-    def _change(self, change: Change) -> str:
-        room = self._width - len(self._labelled("state", f"{path_text(change.path)}:  → ").text)
-        shorter = min(len(text(change.before)), len(text(change.after)))
-        return change_text(change, max(room // 2, room - shorter, 12))
 
     def _sends(self, event: Event) -> Iterator[Line]:
         receivers: dict[tuple[str, Location | None], list[str]] = {}
@@ -165,7 +174,12 @@ class _Printer:
 
     def _labelled(self, label: str, value: str, at: Location | None = None) -> Line:
         where = "" if at is None else f"  {self._trace.functions[at.function].file.rpartition('/')[2]}:{at.line}"
-        return Line(clipped(f"{_INDENT}{label:7} {value}".rstrip(), self._width - len(where)) + where, "dim")
+        return Line(clipped(f"{_INDENT}{label:7} {value}".rstrip(), LONGEST) + where, "dim")
+
+    def _wrapped(self, lines: Iterable[Line]) -> Iterator[Line]:
+        for line in lines:
+            parts = wrap(line.text, self._width, subsequent_indent=_INDENT + " " * 10, break_on_hyphens=False)
+            yield from (Line(part, line.tone) for part in parts)
 
     def _function(self, call: Call) -> str:
         function = self._trace.functions[call.function]

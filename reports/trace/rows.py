@@ -1,27 +1,28 @@
 """Formats an event as a row. The page, the terminal and the JSON output all show these rows."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from itertools import takewhile
 from operator import eq
+from pathlib import PurePath
 from typing import Final, NamedTuple
 
+import msgspec
 from msgspec import UNSET
 
-from ..words import clipped, counted
-from .schema import COMPLETES, Change, Event, FileCall, Json, Message
-from .state import field_changes
-from .values import has_key, path_text, text
+from ..words import clipped, counted, printable
+from .effects import effects_of, file_text, role_change, shows_disk
+from .message_fields import is_short, message_fields
+from .row_context import RowContext
+from .schema import Change, Event, Json, Message, Trace
+from .values import is_word, path_text, text
 
 NEMESIS: Final = "nemesis"
 LONGEST: Final = 300
-"""The maximum length of a part of a row. The event itself has the complete data."""
-
-_IDS: Final = ("id", "in_reply_to", "msg_id", "number", "operation", "request_id")
-"""Common names of the fields that number requests. They come last, so that a short row shows the other fields."""
+"""The maximum length of a payload or a log line in a row. The event itself has the complete data."""
 
 
 class Row(NamedTuple):
-    """For example `Row("c0 → s1", "Put", 'key=x value=1', "store.x: unset → 1")`."""
+    """For example `Row("c0 → s1", "Put", 'key=x value=1', "x = 1")`."""
 
     place: str
     label: str
@@ -43,71 +44,72 @@ class Row(NamedTuple):
     def line(self) -> str:
         return f"{self.place}: {self.text}" if self.place else self.text
 
-    def fitted(self, width: int) -> str:
-        """The text in `width` characters. The detail gives way to the first part of the effect."""
-        if len(self.text) <= width or not self.effect:
-            return clipped(self.text, width)
-        first, _, others = self.effect.partition("; ")
-        room = max(width // 4, width - len(f"{self.label}  ⇒ {first}") - bool(others))
-        detail = self.detail
-        if len(detail) > room:
-            whole_words = detail[:room].rpartition(" ")[0]
-            detail = f"{whole_words}…" if whole_words else clipped(detail, room)
-        return clipped(self._replace(detail=detail).text, width)
+
+class Cells(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The parts of a row, which a table arranges for its width.
+
+    Attributes:
+        fields: The fields of a message, the most informative first. A narrow table omits the last ones.
+        required_fields: The number of fields that even a narrow table shows.
+        payload: Raw data or a log line. This is the only part that a table may truncate.
+        note: A remark that is always shown, such as the age of a delayed message.
+        code: The source location, such as `server.py:92 on_Put`.
+    """
+
+    place: str
+    label: str
+    fields: tuple[str, ...] = ()
+    required_fields: int = 0
+    payload: str = ""
+    note: str = ""
+    effects: tuple[str, ...] = ()
+    code: str = ""
+
+    @property
+    def as_row(self) -> Row:
+        detail = " ".join(filter(None, (*self.fields, self.payload, self.note)))
+        return Row(*map(printable, (self.place, self.label, detail, "; ".join(self.effects))))
+
+
+def rows_of(trace: Trace) -> list[tuple[Event, Row]]:
+    """Return each event of a trace with its row."""
+    context = RowContext.of(trace)
+    return [(event, cells_of(event, context, all_effects=True).as_row) for event in trace.events]
 
 
 def row_of(event: Event, keys: Sequence[str] = ()) -> Row:
-    """The row of an event. Changes of the `keys` come first."""
-    label, detail = _label_and_detail(event)
-    return Row(*(clipped(part, LONGEST) for part in (_place(event), label, detail, "; ".join(_effects(event, keys)))))
+    """Return the row of a single event. Changes of the `keys` come first."""
+    return cells_of(event, RowContext(keys=keys), all_effects=True).as_row
 
 
-def message_text(message: Message, limit: int = 60) -> str:
-    """The content of a message, without its type. `limit` applies to each field."""
-    telling_first = sorted(message.fields.items(), key=lambda field: _field_order(*field))
-    fields = [f"{name}={_field_text(value, limit)}" for name, value in telling_first]
+def cells_of(event: Event, context: RowContext, *, all_effects: bool = False) -> Cells:
+    effects = effects_of(event, context)
+    shown = effects.main + effects.others if all_effects else effects.main
+    return msgspec.structs.replace(_event_cells(event, context), effects=shown, code=_code(event, context))
+
+
+def field_texts(message: Message) -> list[str]:
+    """Return every field of a message as `name=value`, with class names."""
+    return [f"{name}={_field_text(value)}" for name, value in message.fields.items()]
+
+
+def message_text(message: Message) -> str:
+    """The content of a message, without its type."""
+    fields = field_texts(message)
     size = counted(message.size, "byte") if message.size and not fields else ""
     return " ".join(filter(None, (*fields, message.data or size)))
 
 
 def change_text(change: Change, limit: int = 40) -> str:
     """A change, such as `term: 1 → 2` or `log += [7]`."""
-    if change.action == "append":
-        return f"{path_text(change.path)} += {text(change.after, limit)}"
-    if change.before and type(change.before) is type(change.after) is str and change.after.startswith(change.before):
-        return f"{path_text(change.path)} += {text(change.after.removeprefix(change.before), limit)}"
+    if change.appended is not UNSET:
+        return f"{path_text(change.path)} += {text(change.appended, limit)}"
     before, after = text(change.before, 10_000), text(change.after, 10_000)
     common = sum(takewhile(bool, map(eq, before, after)))
     if common > limit // 2 and max(len(before), len(after)) > limit:  # Show long values where they differ.
         start = common - limit // 4
         before, after = f"…{before[start:]}", f"…{after[start:]}"
     return f"{path_text(change.path)}: {clipped(before, limit)} → {clipped(after, limit)}"
-
-
-def ordered_changes(event: Event, keys: Sequence[str]) -> list[Change]:
-    """The changes of an event, field by field. Those of the `keys` come first, and those of subnodes last."""
-
-    def order(change: Change) -> tuple[bool, ...]:
-        is_in_subnode = "/" in "".join(change.path[:2])
-        is_elsewhere = not has_key(change.path, keys)
-        lacks_key = not (has_key(change.before, keys) or has_key(change.after, keys))
-        is_minor = _says_little(change.before) and _says_little(change.after)
-        return is_elsewhere, change.is_on_disk, is_in_subnode, lacks_key, is_minor
-
-    changes = [field for change in event.changes for field in field_changes(change)]
-    return sorted(changes, key=order) if changes[1:] else changes
-
-
-def file_text(file: FileCall) -> str:
-    """A file system call without its data, such as `write log, 20 bytes at offset 160`."""
-    call = f"{'lost ' * file.lost}{'interrupted ' * file.interrupted}{file.call} {file.path}".strip()
-    if file.new_path:
-        return f"{call} → {file.new_path}"
-    if file.size is None:
-        return call
-    if file.call != "write":
-        return f"{call} to {counted(file.size, 'byte')}"
-    return f"{call}, {counted(file.size, 'byte')}" + ("" if file.offset is None else f" at offset {file.offset:,}")
 
 
 def _place(event: Event) -> str:
@@ -120,63 +122,56 @@ def _place(event: Event) -> str:
     return event.node or (NEMESIS if event.kind in ("fault", "heal") else "")
 
 
-def _label_and_detail(event: Event) -> tuple[str, str]:
-    message = event.sends[0].message if event.kind == "send" and event.sends else event.message
-    if message is not None:
-        fate = {"drop": "dropped", "hold": "held", "send": "send"}.get(event.kind, "")
-        name = (
-            f"#{message.connection}" if message.is_decoded else message.type
-        )  # Transactions interleave by connection.
-        return f"{fate} {name}".strip(), f"{message_text(message)} {event.text}".strip()
+def _event_cells(event: Event, context: RowContext) -> Cells:
+    place = _place(event)
+    if event.kind == "send" and event.sends:
+        return _message_cells(event.sends[0].message, event.node, event.sends[0].to, event, context)
+    if event.message is not None:
+        return _message_cells(event.message, event.sender, event.node, event, context)
     if event.kind == "file" and event.files:
-        return file_text(event.files[0]) + ":" * bool(
-            event.files[0].data
-        ), f"{event.files[0].data} {event.text}".strip()
+        file = event.files[0]
+        label = f"{file_text(file)}:" if file.data else file_text(file)
+        return Cells(place, label, payload=clipped(file.data, LONGEST), note=event.text)
     if event.kind == "role":
-        return "role", _role_change(event) + " (polled)" * event.approximate_time
-    if event.kind in ("timer", "log", "event", "crash"):
-        return event.kind, event.text
-    return event.text or event.kind, ""
+        return Cells(place, "role", note=role_change(event) + " (polled)" * event.approximate_time)
+    if event.kind == "timer":
+        return Cells(place, "timer", note=event.text)
+    if event.kind in ("log", "event", "crash"):
+        return Cells(place, event.kind, payload=clipped(event.text, LONGEST))
+    return Cells(place, clipped(event.text, 2 * LONGEST) or event.kind)
 
 
-def _effects(event: Event, keys: Sequence[str]) -> Iterator[str]:
-    yield from (f"raised {error}" for error in event.errors[-1:])
-    if event.kind == "invoke":  # The client only stores the request and sends it.
-        return
-    if COMPLETES in event.details:
-        yield "completes the operation"
-        return
-    if event.previous_role is not None and event.kind not in ("role", "kill", "start"):
-        yield _role_change(event)
-    if event.kind != "file":
-        yield from map(file_text, sorted(event.files, key=lambda file: file.call == "create")[:4])
-    yield from map(change_text, ordered_changes(event, keys)[:3])
-    if event.kind != "send" and event.sends:
-        first = event.sends[0].message
-        if first.is_decoded:
-            yield first.data
-        elif all(send.message == first for send in event.sends):
-            yield f"sends {first.type} {message_text(first)}".strip()
-        else:
-            yield f"sends {', '.join(dict.fromkeys(send.message.type for send in event.sends))}"
-    elif event.kind == "deliver" and event.code and not (event.changes or event.files or event.errors):
-        yield "no recorded change"
+def _message_cells(message: Message, sender: str, receiver: str, event: Event, context: RowContext) -> Cells:
+    fate = {"drop": "dropped", "hold": "held", "send": "send"}.get(event.kind, "")
+    name = f"#{message.connection}" if message.is_decoded else message.type  # Transactions interleave by connection.
+    size = counted(message.size, "byte") if message.size and not message.fields else ""
+    fields = tuple(message_fields(message, sender, receiver, event, context))
+    return Cells(
+        _place(event),
+        f"{fate} {name}".strip(),
+        fields=fields,
+        required_fields=sum(map(is_short, fields)) if {sender, receiver} & context.clients else 0,
+        payload=clipped(message.data, LONGEST) or size,
+        note=event.text,
+    )
 
 
-def _field_order(name: str, value: Json) -> tuple[bool, bool]:
-    return name in _IDS or _says_little(value), isinstance(value, dict)
+def _code(event: Event, context: RowContext) -> str:
+    """Return the line of the disk write if the row shows exactly one, or else the handler."""
+    if not context.functions:
+        return ""
+    locations = [*(change.at for change in event.changes), *(file.at for file in event.files)]
+    writes = set(filter(None, locations))
+    if len(writes) == 1 and shows_disk(event, context) and event.kind != "kill":
+        (write,) = writes
+        function, line = context.functions[write.function], write.line
+    elif event.code:
+        function = context.functions[event.code[0].function]
+        line = event.code[0].entry or function.first_line
+    else:
+        return ""
+    return f"{PurePath(function.file).name}:{line} {function.name.rpartition('.')[2]}"
 
 
-def _field_text(value: Json, limit: int) -> str:
-    is_word = isinstance(value, str) and value.isidentifier() and value not in ("null", "true", "false", "unset")
-    return clipped(value, limit) if is_word else text(value, limit)
-
-
-def _says_little(value: Json) -> bool:
-    """Whether a value is empty, or a large number such as a timestamp or a request id."""
-    return value in (UNSET, None, [], {}) or (type(value) in (int, float) and abs(value) > 1_000_000)
-
-
-def _role_change(event: Event) -> str:
-    role = event.role or "no role"
-    return f"{event.previous_role} → {role}" if event.previous_role else role
+def _field_text(value: Json) -> str:
+    return clipped(value, LONGEST) if is_word(value) else text(value, LONGEST)

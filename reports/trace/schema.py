@@ -47,7 +47,9 @@ CONTEXT: Final = 3
 
 COMPLETES: Final = "completes"
 UNCAUGHT: Final = "uncaught"
-"""Labels in `Event.details`: the operation that a client's handler completed, and an exception that ended a task."""
+AFTER_SYNC: Final = "written after the sync"
+"""Labels in `Event.details`: the operation that a client's handler completed, an exception that ended a task, and the
+storage keys that a handler's sync does not cover."""
 
 
 class _Record(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
@@ -131,6 +133,26 @@ class Change(_Record, frozen=True):
     def is_on_disk(self) -> bool:
         return self.path[0] == "disk"
 
+    @property
+    def variable(self) -> tuple[str, ...]:
+        """The path of the variable or its attribute: `store.data` for `store.data.x`, but `log` for `log[3]`."""
+        return (*self.path[:2], *(segment for segment in self.path[2:3] if segment.startswith(".")))
+
+    @property
+    def is_in_subnode(self) -> bool:
+        """Whether the variable belongs to an embedded node, as `log/votes` does."""
+        return "/" in "".join(self.path[:2])
+
+    @property
+    def appended(self) -> Json:
+        """The elements or the text that the change added at the end, or UNSET for any other change."""
+        if self.action == "append":
+            return self.after
+        are_strings = isinstance(self.before, str) and isinstance(self.after, str)
+        if are_strings and self.before and self.after.startswith(self.before):
+            return self.after.removeprefix(self.before)
+        return UNSET
+
 
 class FileCall(_Record, frozen=True):
     """A file system call: `write`, `sync`, `create`, `extend`, `truncate`, `rename` or `remove`.
@@ -203,6 +225,10 @@ class Event(_Record, frozen=True, kw_only=True):
     nearby: bool = False
     """Whether detailed text outputs list the event beside the key events, because no state or code is recorded."""
 
+    @property
+    def is_first_start(self) -> bool:
+        return self.kind == "start" and self.fault is None and all(each.before is UNSET for each in self.changes)
+
 
 class Window(_Record, frozen=True):
     """The trace has every event with an id from `first` to `last`. Outside of windows, no state or code is recorded.
@@ -268,6 +294,8 @@ class Trace(_Record, frozen=True, kw_only=True):
     """The time that is shown as 0."""
     failure: int | None = None
     """The id of the event at which the failure was observed."""
+    stall_start: int | None = None
+    """In a liveness failure, the id of the event from which a client waited."""
     keys: tuple[str, ...] = ()
     """The keys of the counterexample."""
     windows: tuple[Window, ...] = ()

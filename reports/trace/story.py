@@ -8,9 +8,13 @@ from msgspec import UNSET
 
 from .. import story as stored
 from ..words import clipped
-from .rows import ordered_changes, row_of
+from .effects import ordered_changes
+from .row_context import RowContext
+from .rows import cells_of, row_of
 from .schema import CONTEXT, Change, Event, FileCall, Json, Message, Trace
+from .stalled_nodes import stalled_nodes
 from .state import field_changes, state_after
+from .table_rows import table_rows
 from .values import path_text, text
 
 MOST_STEPS: Final = 24
@@ -28,8 +32,9 @@ def story_of(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, most_events: 
     by_id = {event.id: event for event in detailed}
     look_at = tuple(id for id in conclusions.look_at if id in by_id)
     steps = _best(key_events, MOST_STEPS, (trace.failure, conclusions.point_of_no_return, *repeated))
+    context = RowContext.of(trace)
     return stored.Story(
-        sentences=tuple(_step(trace, event, repeated.get(event.id)) for event in steps),
+        sentences=tuple(_step(trace, context, event, repeated.get(event.id)) for event in steps),
         conclusions=tuple((field.label, field.value) for field in conclusions.fields),
         note=" ".join(f"{field.label}: {field.value}." for field in conclusions.fields),
         lost=next((event.time for event in steps if event.id == conclusions.point_of_no_return), None),
@@ -38,6 +43,8 @@ def story_of(trace: Trace, types: Mapping[str, str] = NODE_EVENTS, most_events: 
         needs=conclusions.required_faults,
         needs_no_fault=conclusions.needs_no_fault,
         states=_final_states(trace),
+        table=table_rows(trace, context),
+        stalled_nodes=tuple(stalled_nodes(trace, context)),
     )
 
 
@@ -51,8 +58,8 @@ def _best(events: Sequence[Event], most: int, preferred: Sequence[int | None]) -
     return sorted(best, key=lambda event: event.id)
 
 
-def _step(trace: Trace, event: Event, repeats: int | None) -> stored.Sentence:
-    row = row_of(event, trace.keys)
+def _step(trace: Trace, context: RowContext, event: Event, repeats: int | None) -> stored.Sentence:
+    row = cells_of(event, context, all_effects=True).as_row
     return stored.Sentence(
         time=event.time,
         node=event.node,

@@ -1,84 +1,176 @@
-"""The key events of a stored run as an aligned table of text."""
+"""Lays out the key events of a stored run as a table of text. Every width has the same rows and effects."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import zip_longest
 from textwrap import wrap
 from typing import Final
 
 from splitbrain.support.units import MILLISECOND
 
-from ..story import POINT_OF_NO_RETURN, Sentence, Story
+from ..story import Story, TableRow
 from ..summary import Line
 from ..words import clipped, printable
-from .rows import Row
+from .rows import Cells
 
 WIDTH: Final = 120
 """The width of a table that is not printed to a terminal."""
 
+WIDTH_FOR_CODE: Final = 110
+NARROWEST_COLUMN: Final = 20
+MOST_PAYLOAD_LINES: Final = 2
+_GAP: Final = "  "
+
 
 @dataclass(frozen=True)
 class Columns:
-    """The layout of a table: the time that is shown as 0, and the widths of two columns and of the whole."""
+    """The time that is shown as 0, and the width of each column. A column with the width 0 is absent."""
 
     origin: int
     time: int
     place: int
-    width: int
+    event: int
+    effect: int = 0
+    code: int = 0
 
     @classmethod
-    def fitting(cls, rows: Sequence[tuple[int, Row]], origin: int, width: int) -> "Columns":
-        """The columns for rows with their times."""
-        time = max((len(milliseconds(time - origin)) for time, _ in rows), default=0)
-        place = max((len(row.place) for _, row in rows), default=0)
-        return cls(origin, max(time, len("ms")), max(place, len("node")), width)
+    def fitting(cls, rows: Sequence[TableRow], origin: int, width: int) -> "Columns":
+        """Return the layout that needs the fewest lines and omits the fewest fields."""
+        time = max(map(len, ["ms", *(milliseconds(row.time - origin) for row in rows)]))
+        place = max(map(len, ["node", *(printable(row.cells.place) for row in rows)]))
+        code = max((len(printable(row.cells.code)) for row in rows), default=0) if width >= WIDTH_FOR_CODE else 0
+        code = min(code, width // 3)
+        room = max(NARROWEST_COLUMN, width - time - place - 3 * len(_GAP) - (code and code + len(_GAP)))
+        columns = cls(origin, time, place, room, code=code)
+        with_effects = [row.cells for row in rows if row.cells.effects]
+        shared = room - len(_GAP)
+        if not with_effects or shared < 2 * NARROWEST_COLUMN:
+            return columns
+        event_widths = range(NARROWEST_COLUMN, shared - NARROWEST_COLUMN + 1)
+        layouts = (replace(columns, event=event, effect=shared - event) for event in event_widths)
+        return min(layouts, key=lambda layout: sum(map(layout._cost, with_effects)))
 
     @property
     def header(self) -> Line:
-        return Line(f"  {'ms':>{self.time}}  {'node':{self.place}}  event", "dim")
+        body = self._side_by_side("event", "effect") if self.effect else "event"
+        return Line(self._line(" ", "ms", "node", body, "code"), "dim")
 
-    def lines(self, time: int, row: Row, *, is_failure: bool = False, most: int = 1) -> list[Line]:
-        """A row on at most `most` lines."""
-        marker = ">" if is_failure else " "
-        start = f"{marker} {milliseconds(time - self.origin):>{self.time}}  {row.place:{self.place}}  "
-        room = max(20, self.width - len(start))
-        if most == 1:
-            first, rest = row.fitted(room), list[str]()
-        else:
-            first, *rest = wrap(row.text, room, max_lines=most, placeholder="…", break_on_hyphens=False) or [""]
-        texts = (start + first, *(" " * len(start) + text for text in rest))
-        return [Line(printable(text), "bad" if is_failure else "plain") for text in texts]
+    def lines(self, row: TableRow) -> list[Line]:
+        if self.code and not (row.cells.code or row.cells.effects):
+            return replace(self, event=self._body_width + len(_GAP) + self.code, effect=0, code=0).lines(row)
+        code = _wrapped(row.cells.code, self.code) if self.code else []
+        first, *rest = zip_longest(self._body(row.cells), code, fillvalue="")
+        marker = ">" if row.is_failure else " "
+        texts = [self._line(marker, milliseconds(row.time - self.origin), printable(row.cells.place), *first)]
+        texts += (self._line(" ", "", "", *continuation) for continuation in rest)
+        return [Line(text, "bad" if row.is_failure else "plain") for text in texts]
+
+    @property
+    def _body_width(self) -> int:
+        return self.event + len(_GAP) + self.effect if self.effect else self.event
+
+    def _body(self, cells: Cells) -> list[str]:
+        """Return the event and effect columns. An event without effects spans both."""
+        if not cells.effects:
+            return _event_lines(cells, self._body_width, 1)
+        if not self.effect:
+            effects = _packed(cells.effects, self.event - len("⇒ "), "; ")
+            return [*_event_lines(cells, self.event, 1), *(f"⇒ {effect}" for effect in effects)]
+        effects = _packed(cells.effects, self.effect, "; ")
+        event = _event_lines(cells, self.event, len(effects))
+        return [self._side_by_side(*pair) for pair in zip_longest(event, effects, fillvalue="")]
+
+    def _cost(self, cells: Cells) -> int:
+        """Weigh the lines of a row, its omitted fields, and its parts that are spread over several lines."""
+        lines = self._body(cells)
+
+        def count_missing(parts: Sequence[str]) -> int:
+            return sum(all(part not in line for line in lines) for part in parts)
+
+        return (
+            2 * len(lines)
+            + count_missing(cells.fields)
+            + 2 * count_missing((cells.label, cells.payload, *cells.effects))
+        )
+
+    def _side_by_side(self, event: str, effect: str) -> str:
+        return f"{event:{self.event}}{_GAP}{effect}"
+
+    def _line(self, marker: str, time: str, place: str, body: str, code: str) -> str:
+        cells = [time.rjust(self.time), place.ljust(self.place), body.ljust(self._body_width)]
+        return f"{marker} {_GAP.join([*cells, code] if self.code else cells)}".rstrip()
 
 
 def milliseconds(nanoseconds: int) -> str:
     return f"{nanoseconds / MILLISECOND:.1f}"
 
 
-def table_lines(story: Story, origin: int, width: int = WIDTH, most: int | None = None) -> Iterator[Line]:
-    """A header, and the rows of the `most` key events with the best ranks."""
-    steps = best_steps(story, most)
-    if not steps:
+def table_lines(rows: Sequence[TableRow], origin: int, width: int = WIDTH) -> Iterator[Line]:
+    """Yield a header and the rows, or nothing if there are no rows."""
+    if rows:
+        columns = Columns.fitting(rows, origin, width)
+        yield columns.header
+        for row in rows:
+            yield from columns.lines(row)
+
+
+def state_lines(story: Story, width: int = WIDTH) -> Iterator[Line]:
+    """Yield the state of the involved nodes at a liveness failure."""
+    if not story.stalled_nodes:
         return
-    columns = Columns.fitting([(step.time, step.as_row) for step in steps], origin, width)
-    yield columns.header
-    for step in steps:
-        # Releases up to 0.7 stored sentences, which make no sense when they are cut off.
-        yield from columns.lines(step.time, step.as_row, is_failure=step.is_failure, most=1 if step.row else 20)
+    yield Line("State at the end:", "dim")
+    name_width = max(len(node.name) for node in story.stalled_nodes)
+    room = max(NARROWEST_COLUMN, width - name_width - 2 * len(_GAP))
+    for node in story.stalled_nodes:
+        for name, text in zip_longest([node.name], _packed(node.facts, room, "; "), fillvalue=""):
+            yield Line(f"{_GAP}{name:{name_width}}{_GAP}{text}")
 
 
-def best_steps(story: Story, most: int | None) -> list[Sentence]:
-    """The steps with the best ranks, in order. Within a rank, the later steps win."""
-    steps = story.sentences
-    best = sorted(range(len(steps)), key=lambda index: (not steps[index].is_failure, steps[index].rank, -index))
-    return [steps[index] for index in sorted(best[:most])]
-
-
-def conclusion_lines(story: Story, *, brief: bool = False) -> list[Line]:
+def conclusion_lines(story: Story) -> list[Line]:
     """The labelled conclusions. Releases up to 0.7 stored only a note."""
-    shown = [(label, value) for label, value in story.conclusions if not (brief and label == POINT_OF_NO_RETURN)]
-    texts = [f"{label}: {value}" for label, value in shown] if story.conclusions else [story.note]
+    texts = [f"{label}: {value}" for label, value in story.conclusions] or [story.note]
     return [Line(clipped(text, 1_000)) for text in texts if text]
 
 
 def story_text(story: Story, origin: int, width: int = WIDTH) -> list[str]:
     """The table and the conclusions as plain text."""
-    return [line.text for line in (*table_lines(story, origin, width), *conclusion_lines(story, brief=True))]
+    lines = (*table_lines(story.main_rows, origin, width), *state_lines(story, width), *conclusion_lines(story))
+    return [line.text for line in lines]
+
+
+def _event_lines(cells: Cells, width: int, height: int) -> list[str]:
+    """Return an event with the fields that fit into `height` lines."""
+    if cells.payload:
+        text = printable(" ".join(filter(None, (cells.label, *cells.fields, cells.payload))))
+        lines = _wrapped(text, width)
+        most = max(height, MOST_PAYLOAD_LINES + bool(cells.effects))
+        if len(lines) > most:
+            lines[most - 1 :] = [clipped(" ".join(lines[most - 1 :]), width)]
+        return [*lines[:-1], *_packed([*lines[-1:], cells.note], width, " ")] or [""]
+    shown = [cells.label, *cells.fields[: cells.required_fields]]
+    height = max(height, len(_packed([*shown, cells.note], width, " ")))
+    for field in cells.fields[cells.required_fields :]:
+        if len(field) <= width and len(_packed([*shown, field, cells.note], width, " ")) <= height:
+            shown.append(field)
+    return _packed([*shown, cells.note], width, " ") or [""]
+
+
+def _packed(parts: Sequence[str], width: int, separator: str) -> list[str]:
+    """Fill lines with whole parts. Only a part that is wider than a line is wrapped.
+
+    >>> _packed(["x = 1", "syncs", "sends Reply"], 15, "; ")
+    ['x = 1; syncs', 'sends Reply']
+    """
+    lines: list[str] = []
+    for part in map(printable, filter(None, parts)):
+        is_after_wrapped_effect = separator != " " and bool(lines) and lines[-1].startswith(_GAP)
+        if lines and not is_after_wrapped_effect and len(lines[-1] + separator + part) <= width:
+            lines[-1] += separator + part
+        else:
+            lines += _wrapped(part, width)
+    return lines
+
+
+def _wrapped(text: str, width: int) -> list[str]:
+    text = printable(text)
+    return [text] if len(text) <= width else wrap(text, width, subsequent_indent=_GAP, break_on_hyphens=False)

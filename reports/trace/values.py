@@ -91,6 +91,29 @@ def text(value: Json, limit: int = 200) -> str:
     return clipped(shown, limit)
 
 
+def compact(value: Json, limit: int) -> str | None:
+    """Format a value without class names and without quotes around words. Return None if it exceeds the limit.
+
+    >>> compact({"$": "Ballot", ".number": 1, ".node": "s4"}, 10), compact(list(range(9)), 10)
+    ('(1, s4)', None)
+    """
+    shown = ""
+    for piece in _pieces(value, is_compact=True):
+        shown += piece
+        if len(shown) > limit:
+            return None
+    return shown
+
+
+def is_word(value: Json) -> bool:
+    """Return whether the value is a string that cannot be mistaken for another value without its quotes."""
+    return isinstance(value, str) and value.isidentifier() and value not in ("null", "true", "false", "unset")
+
+
+def is_key(path_segment: str, keys: Sequence[str]) -> bool:
+    return path_segment.removeprefix("[b'").strip(".[]'\"") in keys
+
+
 def words_in(value: Json) -> set[str]:
     """The words and numbers anywhere in an encoded value. They only serve to select and to order what is shown.
 
@@ -106,31 +129,32 @@ def has_key(value: Json, keys: Sequence[str]) -> bool:
     return any(words_in(key) <= words for key in keys)
 
 
-def _pieces(value: Json) -> Iterator[str]:
+def _pieces(value: Json, is_compact: bool = False) -> Iterator[str]:
     """The text in pieces, so that the start of a large value is cheap."""
     if value is msgspec.UNSET:
         yield "unset"
-    elif type(value) is int:
+    elif type(value) is int or (is_compact and is_word(value)):
         yield str(value)
     elif isinstance(value, list):
-        yield from _enclosed("[", (("", item) for item in value), "]")
+        yield from _enclosed("[", (("", item) for item in value), "]", is_compact)
     elif not isinstance(value, dict):
         yield _scalar(value)
     elif "$raw" in value:
         yield value["$raw"]
     elif "$set" in value:
-        yield from _enclosed("{", (("", item) for item in value["$set"]), "}")
+        yield from _enclosed("{", (("", item) for item in value["$set"]), "}", is_compact)
     elif "$" in value:
-        yield from _enclosed(f"{value['$']}(", (("", item) for key, item in value.items() if key != "$"), ")")
+        name = "" if is_compact and len(value) > 1 else value["$"]
+        yield from _enclosed(f"{name}(", (("", item) for key, item in value.items() if key != "$"), ")", is_compact)
     else:
-        yield from _enclosed("{", ((f"{_key_text(key)}: ", item) for key, item in value.items()), "}")
+        yield from _enclosed("{", ((f"{_key_text(key)}: ", item) for key, item in value.items()), "}", is_compact)
 
 
-def _enclosed(opening: str, items: Iterator[tuple[str, Json]], closing: str) -> Iterator[str]:
+def _enclosed(opening: str, items: Iterator[tuple[str, Json]], closing: str, is_compact: bool) -> Iterator[str]:
     yield opening
     for number, (label, item) in enumerate(items):
         yield f", {label}" if number else label
-        yield from _pieces(item)
+        yield from _pieces(item, is_compact)
     yield closing
 
 

@@ -18,7 +18,7 @@ from ..judged_run import JudgedRun
 from ..server_record import LogLine
 from ..times import format_of
 from ..trace.history_events import fault_text, response_text
-from ..trace.rows import Row, row_of
+from ..trace.rows import Row, rows_of
 from ..trace.schema import Event, Trace
 from ..words import clipped, error_of, keyed_request, plain
 
@@ -91,7 +91,7 @@ def run_data(run: JudgedRun, trace: Trace, counterexample: Evidence | None) -> R
     faults = list(_faults(run, end))
     return RunData(
         trace=replace(trace, events=()),
-        rows=[(event, row_of(event, trace.keys)) for event in trace.events],
+        rows=rows_of(trace),
         span=(start, end),
         origin=clock.origin,
         time_labels=None if clock.is_in_seconds else [(time, clock.at(time)) for time in sorted(set(times))],

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ..trace.rows import row_of
+from ..trace.rows import rows_of
 from ..trace.schema import Event, Trace
 from .packing import packed, unpacked
 
@@ -39,7 +39,7 @@ def redacted_trace(trace: Trace) -> Trace:
 def _redacted_data(text: str) -> str:
     data = unpacked(text)
     trace = redacted_trace(replace(data.trace, events=tuple(event for event, _ in data.rows)))
-    rows = [(event, row_of(event, trace.keys)) for event in trace.events]
+    rows = rows_of(trace)
     return packed(replace(data, trace=replace(trace, events=()), rows=rows, logs=[], is_redacted=True))
 
 

@@ -1,0 +1,55 @@
+"""Chooses and orders the fields that a row shows of a message. A field appears whole or not at all."""
+
+from typing import Final
+
+from .row_context import RowContext
+from .schema import Event, Json, Message
+from .values import compact, words_in
+
+LONGEST_FIELD: Final = 60
+SHORT_FIELD: Final = 20
+"""A field of up to this length in a request or response is shown at every width, and so is a null."""
+
+_MAELSTROM_IDS: Final = ("msg_id", "in_reply_to")
+"""The Maelstrom protocol reserves these names for message ids."""
+
+
+def message_fields(message: Message, sender: str, receiver: str, event: Event, context: RowContext) -> list[str]:
+    """Return the fields of a message that the event sent or received, the most informative first.
+
+    A client's `Request(id=7, f="write", key="x", value=1, expected=None)` becomes `write`, `x` and `value=1`.
+    In all other messages a null field stays, because it may be the result.
+    """
+    is_request = sender in context.clients
+    is_response = receiver in context.clients
+    client = sender if is_request else receiver
+    informative: list[str] = []
+    minor: list[str] = []
+    for name, value in message.fields.items():
+        if context.is_timestamp(value) or context.is_current_request_id(event, client, name, value):
+            continue
+        if (is_request and value is None) or (name in _MAELSTROM_IDS and client in context.clients):
+            continue
+        shown = compact(value, LONGEST_FIELD)
+        if shown is None:
+            continue
+        if is_request and _is_operation_word(value, context):
+            informative.append(shown)
+        elif name in _MAELSTROM_IDS or (value is None and not is_response):
+            minor.append(f"{name}={shown}")
+        else:
+            informative.append(f"{name}={shown}")
+    if is_request or is_response:
+        informative.sort(key=lambda field: not is_short(field))
+    else:
+        informative.sort(key=lambda field: words_in(field).isdisjoint(context.keys))
+    return informative + minor
+
+
+def is_short(field: str) -> bool:
+    return len(field) <= SHORT_FIELD or field.endswith("=null")
+
+
+def _is_operation_word(value: Json, context: RowContext) -> bool:
+    """Return whether the value is the name or the key of an operation, which needs no label."""
+    return isinstance(value, str) and value.isidentifier() and value in context.operation_words

@@ -1,0 +1,109 @@
+"""Summarizes the state of the nodes that are involved in a liveness failure."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
+from ..story import StalledNode
+from .conditions import conditions_of
+from .row_context import RowContext
+from .schema import IMPORTANT, Event, Json, Node, Trace
+from .state import state_after
+from .values import compact, path_text, words_in
+
+MOST_NODES: Final = 6
+MOST_VARIABLES: Final = 8
+LONGEST_VALUE: Final = 40
+_STOPPED: Final = {"kill": "down", "pause": "paused"}
+
+
+def stalled_nodes(trace: Trace, context: RowContext) -> Iterator[StalledNode]:
+    """Yield each involved node's role, timers and tasks, and the variables that its handlers test during the stall."""
+    if trace.stall_start is None or trace.failure is None or not context.has_state:
+        return
+    events = [event for event in trace.events if event.id < trace.failure]
+    key_events = {event.node: event for event in events if event.key and event.key.rank <= IMPORTANT}
+    final_states = {final.node: final for final in trace.final_states}
+    state = state_after(trace, trace.failure)
+    for node in _representatives(trace, events):
+        own_events = [event for event in events if event.node == node.name]
+        status = _status(own_events)
+        if status in _STOPPED.values():
+            yield StalledNode(node.name, (status,))
+            continue
+        # The runner replaces a client whose operation times out, so take its state from before that.
+        states = state_after(trace, key_events[node.name].id) if node.kind == "client" else state
+        memory = states.get(node.name, {}).get("memory", {})
+        during_stall = [event for event in own_events if event.id >= trace.stall_start]
+        facts = [status, *_variables(memory, during_stall, trace)]
+        if final := final_states.get(node.name):
+            facts.append(f"timers: {', '.join(final.timers) or 'none'}")
+            facts += (f"task {task}" for task in final.tasks[:MOST_VARIABLES])
+        if any(facts):
+            yield StalledNode(node.name, tuple(filter(None, facts)))
+
+
+def _representatives(trace: Trace, events: Sequence[Event]) -> list[Node]:
+    """Choose the waiting client and some servers: first one per group and role, with those in key events first."""
+    involved = {event.node for event in events if event.key and event.key.rank <= IMPORTANT}
+    candidates = [node for node in trace.nodes if node.kind == "server" or node.name in involved]
+    seen: set[tuple[str, str, str]] = set()
+    order: dict[Node, tuple[bool, ...]] = {}
+    for node in sorted(candidates, key=lambda node: node.name not in involved):
+        status = _status([event for event in events if event.node == node.name])
+        is_central = node.kind == "client" or status in PRIMARY_ROLES
+        order[node] = (node.kind, node.group, status) in seen, not is_central, node.name not in involved
+        seen.add((node.kind, node.group, status))
+    chosen = sorted(candidates, key=order.__getitem__)[:MOST_NODES]
+    return [node for node in candidates if node in chosen]
+
+
+def _status(events: Sequence[Event]) -> str:
+    """Return `down`, `paused` or the role of a node after its events."""
+    lifecycle = [event.kind for event in events if event.kind in ("start", "kill", "pause", "resume")]
+    if lifecycle and lifecycle[-1] in _STOPPED:
+        return _STOPPED[lifecycle[-1]]
+    return next((event.role for event in reversed(events) if event.previous_role is not None), "")
+
+
+def _variables(memory: Json, events: Sequence[Event], trace: Trace) -> list[str]:
+    """Return the variables that the executed lines name, as `name=value`. Those in conditions come first."""
+    tested: set[str] = set()
+    used: set[str] = set()
+    for call in {call for event in events for call in event.code}:
+        function = trace.functions[call.function]
+        numbered = enumerate(function.source, function.first_line)
+        used |= words_in([line for number, line in numbered if number in call.lines])
+        tested |= words_in([condition.source for condition in conditions_of(call, function)])
+
+    node_names = [node.name for node in trace.nodes]
+    ranked = []
+    for path, value in _attributes(("memory",), memory):
+        name = path[-1].removeprefix(".").rpartition("/")[2]
+        is_peer_list = isinstance(value, list) and bool(value) and all(item in node_names for item in value)
+        if name in used and not is_peer_list and value not in ("…", events[0].node):
+            is_in_subnode = "/" in path[1]
+            order = is_in_subnode, name not in tested, isinstance(value, list | dict)
+            ranked.append((order, f"{path_text(path)}={compact(value, LONGEST_VALUE) or _size(value)}"))
+    ranked.sort(key=lambda pair: pair[0])
+    return [text for _, text in ranked[:MOST_VARIABLES]]
+
+
+def _size(value: Json) -> str:
+    """Describe a value that is too long to show: a mapping by its keys, and anything else by its length."""
+    items = value.get("$set", value.get("$raw", value)) if isinstance(value, dict) else value
+    if isinstance(items, dict) and len(keys := ", ".join(key.strip(".") for key in items)) <= LONGEST_VALUE:
+        return f"<entries {keys}>"
+    return f"<length {len(items)}>"
+
+
+def _attributes(path: tuple[str, ...], value: Json) -> Iterator[tuple[tuple[str, ...], Json]]:
+    """Yield each variable. An object that is too long to show whole is split into its attributes."""
+    is_object = isinstance(value, dict) and all(segment == "$" or segment.startswith(".") for segment in value)
+    if is_object and (len(path) == 1 or not compact(value, LONGEST_VALUE)):
+        for segment, part in value.items():
+            if segment != "$":
+                yield from _attributes((*path, segment), part)
+    elif len(path) > 1:
+        yield path, value

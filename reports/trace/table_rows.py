@@ -1,0 +1,107 @@
+"""Turns key events into the rows of the terminal's table: merges equal rows, and marks those that need `-v`."""
+
+from collections import Counter
+from collections.abc import Hashable, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from ..story import MOST_ROWS, TableRow
+from .effects import shows_disk
+from .row_context import RowContext
+from .rows import Cells, cells_of
+from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Event, Trace
+from .stalls import repetition_key
+
+FEWEST_ROWS: Final = 8
+"""A shorter table is filled up with less important events."""
+MOST_STALL_ROWS: Final = 18
+MOST_VERBOSE_ROWS: Final = 24
+MOST_FAULT_ROWS: Final = 4
+"""The limit for faults that are not known to be required. A run that was not shrunk has many of them."""
+
+Group = list[Event]
+"""Events that share a row, such as the kills of three servers at the same time."""
+
+
+def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
+    cells = _cells(trace, context)
+    groups: dict[Hashable, Group] = {}
+    for event in trace.key_events:
+        is_mergeable = event.kind in ("drop", "hold", "deliver", "kill", "start", "pause", "resume")
+        content = event.time, event.sender, replace(cells[event.id], place="")
+        groups.setdefault(content if is_mergeable and event.id != trace.failure else event.id, []).append(event)
+    best_first = sorted(groups.values(), key=lambda group: (_rank(group, trace), -group[0].id))
+    main = _main_groups(best_first, trace, context)
+    minor = [group for group in best_first[:MOST_VERBOSE_ROWS] if group not in main]
+    return tuple(
+        TableRow(
+            time=group[0].time,
+            cells=_merged(group, cells[group[0].id]),
+            kind=group[0].kind,
+            is_failure=group[0].id == trace.failure,
+            is_minor=group in minor,
+        )
+        for group in sorted(main + minor, key=lambda group: group[0].id)
+    )
+
+
+def _cells(trace: Trace, context: RowContext) -> dict[int, Cells]:
+    """Return the cells of each key event. During a stall, they also say how often the event was repeated."""
+    cells = {event.id: cells_of(event, context) for event in trace.key_events}
+    if trace.stall_start is None or trace.failure is None:
+        return cells
+    stall = [event for event in trace.events if trace.stall_start <= event.id <= trace.failure]
+    has_gaps = len(stall) <= trace.failure - trace.stall_start
+    repeatable = [event for event in stall if event.kind in ("deliver", "drop", "timer")]
+    counts = Counter(map(repetition_key, repeatable))
+    for event in repeatable:
+        if event.key is not None and (count := counts[repetition_key(event)]) > 1:
+            note = f"{cells[event.id].note} ×{count}{'+' if has_gaps else ''}"
+            cells[event.id] = replace(cells[event.id], note=note.strip())
+    return cells
+
+
+def _main_groups(best_first: Sequence[Group], trace: Trace, context: RowContext) -> list[Group]:
+    """Choose the rows of the default output. Essential events appear even if they exceed the limit."""
+    chosen: list[Group] = []
+    fillers: list[Group] = []
+    fault_rows = 0
+    for group in best_first:
+        event, rank = group[0], _rank(group, trace)
+        most = MOST_STALL_ROWS if context.is_stall and rank <= IMPORTANT else MOST_ROWS
+        if rank > ESSENTIAL and (rank > RELEVANT or len(chosen) >= most):
+            break
+        is_bare_fault = (event.fault is not None or event.kind == "heal") and not (event.changes or event.files)
+        if is_bare_fault and rank > ESSENTIAL and event.fault not in trace.conclusions.required_faults:
+            fault_rows += 1
+            if fault_rows > MOST_FAULT_ROWS and context.has_state:
+                continue
+        if rank <= IMPORTANT or context.is_stall or _is_notable(event, context):
+            chosen.append(group)
+        else:
+            fillers.append(group)
+    if not context.has_state:
+        fillers += (group for group in best_first if _rank(group, trace) >= CONTEXT)
+    return chosen + fillers[: max(0, FEWEST_ROWS - len(chosen))]
+
+
+def _is_notable(event: Event, context: RowContext) -> bool:
+    """Without recorded state, the effects of an event are unknown, so any event may be notable."""
+    if not context.has_state or event.fault is not None or event.kind in ("drop", "hold", "heal", "violation", "crash"):
+        return True
+    return bool(event.errors or event.previous_role) or shows_disk(event, context)
+
+
+def _rank(group: Group, trace: Trace) -> int:
+    return ESSENTIAL if group[0].id == trace.failure else min(event.key.rank for event in group if event.key)
+
+
+def _merged(group: Group, cells: Cells) -> Cells:
+    nodes = list(dict.fromkeys(event.node for event in group))
+    if len(nodes) == 1:
+        return cells
+    sender = group[0].sender
+    most_names = 2 if sender else 3
+    names = ",".join(nodes) if len(nodes) <= most_names else f"{len(nodes)} nodes"
+    return replace(cells, place=f"{sender} → {names}" if sender else names)
