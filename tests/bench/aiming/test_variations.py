@@ -17,7 +17,7 @@ from splitbrain.nemesis.scene import node_only_fields
 
 COMMIT = Scene(writes=1, ends_at="response")
 SPLIT = replace(COMMIT, splits=True)
-QUORUM_LOSS = Scene(writes=1, packets=4, leaves="follower", loses_quorum=True)
+QUORUM_LOSS = Scene(writes=1, packets=2, leaves="follower", loses_quorum=True)
 VARIATIONS = {"splits", "loses_quorum", "interrupts_writes", "message_faults"}
 
 
@@ -81,7 +81,10 @@ def test_variations_depend_on_the_planner(planner, expected):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "scene"),
-    [("counts-twice", replace(SPLIT, stranded=2, message_faults=["duplicate"])), ("leads-twice", QUORUM_LOSS)],
+    [
+        ("counts-twice", replace(SPLIT, stranded=2, message_faults=["duplicate"])),
+        ("leads-twice", replace(QUORUM_LOSS, stranded=2)),
+    ],
 )
 def test_variations_expose_bugs_to_clients(bug, scene):
     results = (churn(*[scene, COMMIT] * 4, bug=bug, seed=seed, goal="linearizable") for seed in range(100))
