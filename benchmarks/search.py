@@ -4,7 +4,8 @@
     PYTHONHASHSEED=0 python benchmarks/search.py correct SYSTEM... [--limit 300]
 
 `bugs` searches for each planted bug until a checker rejects the history. Invariants are off, and the search continues
-after a crash. Lost liveness counts only with `--liveness`. A system without planted bugs is searched as it is.
+after a crash. Lost liveness counts only with `--liveness`. With `--invariants`, any failure counts, as it does for
+users. A system without planted bugs is searched as it is.
 `correct` searches with all checks until the limit, and prints every failure. Its exit code is 1 if there is one.
 """
 
@@ -14,7 +15,7 @@ from collections.abc import Collection, Iterator
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import NamedTuple
+from typing import NamedTuple, get_args
 
 import click
 from known_bugs import adopt_orphans, cpu_seconds
@@ -29,7 +30,8 @@ from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.search import shrink
-from splitbrain.reports.failure import failures_of
+from splitbrain.nemesis.selection import PLANNER
+from splitbrain.reports.failure import FailureKind, failures_of
 
 SEEDS_PER_SEARCH = 100_000
 SHRINK_SECONDS = 10
@@ -96,6 +98,8 @@ def main() -> None:
 @click.option("--searches", default=1, help="Searches per bug.")
 @click.option("--seed", default=1, help="The first seed.")
 @click.option("--liveness", is_flag=True, help="Also count lost liveness.")
+@click.option("--invariants", is_flag=True, help="Count any failure, including broken invariants and crashes.")
+@click.option("--planner", default=PLANNER, help="The planner version.")
 @click.option("--shrink", "shrinks", is_flag=True, help=f"Shrink each failure for {SHRINK_SECONDS} CPU seconds.")
 def bugs(
     systems: tuple[str, ...],
@@ -105,12 +109,15 @@ def bugs(
     searches: int,
     seed: int,
     liveness: bool,
+    invariants: bool,
+    planner: int,
     shrinks: bool,
 ) -> None:
-    wanted = ("answer", "liveness") if liveness else ("answer",)
+    visible = ("answer", "liveness") if liveness else ("answer",)
+    wanted, goal = (get_args(FailureKind), "all") if invariants else (visible, "linearizable")
     settings = dict(option.split("=", 1) for option in options)
     tests = [
-        Test(system, bug=bug, options=settings, world="simulated", goal="linearizable")
+        Test(system, bug=bug, options=settings, world="simulated", goal=goal, planner=planner)
         for system in systems
         for bug in names or catalogue.system(system).bugs or [None]
     ]
