@@ -9,6 +9,7 @@ from splitbrain.nemesis.fault import Effect
 
 from . import legacy
 from .assertions import Assertion
+from .caveat import Caveat
 from .origin import Origin
 from .story import Story
 from .tested import Tested
@@ -151,6 +152,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """0 in runs that releases up to 0.7 stored."""
     reason_code: str = ""
     """Why the run tested too little, such as `no-write`. docs/reference/results.md lists the codes."""
+    caveats: tuple[Caveat, ...] = ()
+    """The limits of a pass. Releases up to 0.8 stored them only within `sentence`."""
 
     @property
     def is_complete(self) -> bool:

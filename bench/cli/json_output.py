@@ -73,6 +73,7 @@ def run_document(test: Test, directory: Path | None, results: Results, smallest:
         **_files(directory, results),
         "violation": results.violation,
         "warnings": record.warnings,
+        "caveats": record.caveats,
         "tested": record.tested,
         "assertions": record.assertions,
         "explanation": results.violation and _explanation(explained, smallest or results, smallest is not None),
@@ -94,6 +95,7 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
     tested["assertions"] = tally.assertions
     tested["excused"] = [text for _, text in tally.excuses.values()]
+    tested["caveats"] = tally.caveats.listed()
     tested["sites"] = {
         system: {name: sorted(each) for name, each in vars(sites).items()} for system, sites in tally.sites.items()
     }

@@ -30,7 +30,8 @@ class Calls:
     Args:
         faults: The generator for the main phase, during fault injection. The runner applies the rate and the limit.
         probes: One request factory per operation type. After fault injection, each must succeed for every client.
-        final: The last requests, or a finite generator of them. Only a read without a `thread` is retried.
+        final: The last requests, or a finite generator of them. Failed reads are retried, and a run does not
+            pass if a written key stays unread. A generator must retry its own reads that name a `thread`.
         settle: Nanoseconds between the recovery of all clients and the final requests.
         warms_up: Whether faults on external servers wait for the first successful request.
     """

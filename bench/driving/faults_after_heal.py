@@ -60,6 +60,7 @@ def after_heal(
     reads: Sequence[Request] = (),
     *,
     backs_off: bool = False,
+    key_reads: Sequence[Request] = (),
 ) -> tuple[Asked, list[Absence]]:
     """The probes for right after the heal, and the absences that follow them.
 
@@ -81,7 +82,9 @@ def after_heal(
 
     def while_away(asked: Asked) -> AnyClientProbes:
         thread = max(asked, key=lambda thread: len(asked[thread]))
-        return AnyClientProbes(asked[thread], thread, bound, try_timeout(test, bound), backs_off=backs_off)
+        return AnyClientProbes(
+            asked[thread], thread, bound, try_timeout(test, bound), backs_off=backs_off, key_reads=key_reads
+        )
 
     return probes, [
         Absence(fault, fault.at, while_away(asked) if fault.until_served else by_each(asked))

@@ -8,6 +8,7 @@ from splitbrain.reports.cause import alike
 from splitbrain.support.units import MILLISECOND, SECOND
 
 from ..definition.generators import DONE, Context, Request, Step, Update, Wait, soonest
+from .read_before_write import ReadBeforeWrite
 
 
 class Probes:
@@ -18,7 +19,7 @@ class Probes:
     A session may wait for ever on a dead connection, while the system would serve a new one. So with a `timeout`, a try
     has only until half of the bound is over, and each later try has this timeout. A thread for which `is_stranded` is
     true gives up at its first failure, because its own server is gone. The operations named in `slow` have the whole
-    bound for one try.
+    bound for one try. No probe changes a key of `key_reads` until that read has succeeded.
     """
 
     PAUSE = 50 * MILLISECOND
@@ -32,7 +33,9 @@ class Probes:
         *,
         backs_off: bool = False,
         slow: Collection[str] = (),
+        key_reads: Sequence[Request] = (),
     ) -> None:
+        self._guard = ReadBeforeWrite(key_reads)
         self._backs_off = backs_off
         self._slow = slow
         self._timeout = timeout
@@ -92,7 +95,7 @@ class Probes:
                 continue
             if context.now >= self._again.get(thread, 0):
                 self._tried.setdefault(thread, context.now)
-                request = self._left[thread][0]()
+                request = self._guard.request(thread, self._left[thread][0])
                 self._f[thread] = request.f
                 return replace(request, thread=thread)
             waits.append(Wait(self._again[thread]))
@@ -102,7 +105,10 @@ class Probes:
         if update.completion is None:
             return
         thread = update.thread
-        if update.completion.outcome == "ok":
+        self._guard.update(update)
+        if self._guard.has_postponed(thread):  # The inserted read does not count against the probe's bound.
+            self._tried[thread] += update.completion.time - update.op.time
+        elif update.completion.outcome == "ok":
             del self._left[thread][0]
             self._tried.pop(thread, None)
             self._errors[thread].clear()
@@ -116,7 +122,7 @@ class Probes:
                 self._errors[thread][update.completion.error] += 1
             now, end = update.completion.time, self._end(thread, 0)
             so_far = now - self._tried[thread] if self._backs_off else 0
-            self._again[thread] = min(now + _pause(so_far, end - now), end)
+            self._again[thread] = min(now + retry_pause(so_far, end - now), end)
 
     def deadline(self, thread: int, now: int) -> int:
         """Until when a try has time that the thread begins now."""
@@ -134,6 +140,7 @@ class Probes:
         return f"client {first}: no {f} succeeded within {self._bound / SECOND:g} s{why}{also}"
 
     def _give_up(self, thread: int) -> None:
+        self._guard.disable()  # The remaining probes show whether writes are served although reads are not.
         del self._left[thread][0]
         quoted = self._refused.get(thread, "").removeprefix(": ")
         del self._errors[thread][quoted]
@@ -150,12 +157,20 @@ class AnyClientProbes:
     It tests that a system serves while servers are away. One client asks first. But its connection may lead to a server
     that is away, so after half of the bound all clients ask, each try with `timeout` and in a new session.
     `missed` has a sentence for the probe that nobody got an answer to, and `since` is when it was first tried.
-    `backs_off` is as for `Probes`.
+    `backs_off` and `key_reads` are as for `Probes`.
     """
 
     def __init__(
-        self, probes: Sequence[Callable[[], Request]], first: int, bound: int, timeout: int, *, backs_off: bool = False
+        self,
+        probes: Sequence[Callable[[], Request]],
+        first: int,
+        bound: int,
+        timeout: int,
+        *,
+        backs_off: bool = False,
+        key_reads: Sequence[Request] = (),
     ) -> None:
+        self._guard = ReadBeforeWrite(key_reads)
         self._backs_off = backs_off
         self.missed: tuple[str, ...] = ()
         self.since: int | None = None
@@ -191,7 +206,7 @@ class AnyClientProbes:
         free = [thread for thread in context.free if self.all_ask or thread == self._first]
         for thread in free:
             if now >= self._again.get(thread, 0):
-                request = self._probes[self._passed]()
+                request = self._guard.request(thread, self._probes[self._passed])
                 self._asking[thread], self._f = self._passed, request.f
                 return replace(request, thread=thread)
         return Wait(min([end if self.all_ask else half, *(self._again[thread] for thread in free)]))
@@ -200,12 +215,17 @@ class AnyClientProbes:
         completion = update.completion
         if completion is None or self._asking[update.thread] != self._passed:
             return
+        self._guard.update(update)
+        if self._guard.has_postponed(update.thread):
+            self._tried = None  # The inserted read was served, so the probe's bound starts now.
+            return
         if completion.outcome == "ok":
+            self._guard.drop_postponed()
             self._passed, self._tried, self._refused = self._passed + 1, None, ""
             return
         so_far = 0 if self._tried is None or not self._backs_off else completion.time - self._tried
         left = (self._bound if self.all_ask else self._bound // 2) - so_far
-        self._again[update.thread] = completion.time + _pause(so_far, left)
+        self._again[update.thread] = completion.time + retry_pause(so_far, left)
         if completion.outcome == "fail" and completion.error:
             self._refused = f": {completion.error}"
 
@@ -217,7 +237,7 @@ class AnyClientProbes:
         return _deadline(tried, now, self._bound, self._timeout)
 
 
-def _pause(so_far: int, left: int) -> int:
+def retry_pause(so_far: int, left: int) -> int:
     """The time until the next try of a client that backs off. It has tried for `so_far`, and has the time `left`.
 
     A refusal is quick but costs CPU time, so pauses grow. Towards the end they shrink again, because a system that

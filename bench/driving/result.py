@@ -64,8 +64,10 @@ def record_of(
             sentence = _passed(sentence, measured)
         if grade not in ("invalid", "crashed") and ERRORS not in sentence:
             sentence += commonest_errors(measured.operations)
-    if played.world.caveat and grade not in ("invalid", "crashed", "interrupted"):
-        sentence += f"; {played.world.caveat}"
+    caveats = caveats_of(measured) if grade == "valid" else ()
+    if grade not in ("invalid", "crashed", "interrupted"):
+        limits = (caveat.text for caveat in caveats or played.world.caveats)
+        sentence = "; ".join(filter(None, (sentence, *limits, played.world.remark)))
     names = client_names(played.history.operations) if grade != "valid" else {}
     return RunRecord(
         grade=grade,
@@ -95,6 +97,7 @@ def record_of(
         ignored=ignored,
         server_count=servers,
         reason_code=reason_code,
+        caveats=caveats,
     )
 
 
@@ -185,7 +188,7 @@ def _passed(sentence: str, measured: Measurement) -> str:
     tested = measured.tested
     families = tested.families and f"faults: {tested.families}"
     succeeded = f"{tested.succeeded:,} succeeded"
-    parts = (sentence, succeeded, tested.phrase, families, extent_of(measured), caveats_of(measured))
+    parts = (sentence, succeeded, tested.phrase, families, extent_of(measured))
     return "; ".join(filter(None, parts))
 
 

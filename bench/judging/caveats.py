@@ -1,5 +1,6 @@
 """The caveats of a run that passes: the things that it should have tested, and did not."""
 
+from splitbrain.reports.caveat import Caveat
 from splitbrain.reports.words import counted, duration
 from splitbrain.systems.groups import tells_roles
 from splitbrain.systems.stores.adapter import StoreAdapter
@@ -7,13 +8,19 @@ from splitbrain.systems.stores.adapter import StoreAdapter
 from ..definition.catalogue import bundled
 from ..definition.defaults import defaults_of
 from .measurement import Measurement, span_of
+from .unread_keys import unread_keys
 
 
-def caveats_of(run: Measurement) -> str:
-    """The caveats as a part of the verdict's line; "" if there are none."""
-    return (
-        "" if run.is_chosen else "; ".join(filter(None, (_operations_left(run), _no_failover(run), _unanswered(run))))
-    )
+def caveats_of(run: Measurement) -> tuple[Caveat, ...]:
+    """Return the caveats of a run that has passed. Runs store their codes, so do not reword those."""
+    texts = {}
+    if not run.is_chosen and run.played.summary.healed_at is not None:
+        texts = {
+            "fewer-operations": _operations_left(run),
+            "no-failover": _no_failover(run),
+            "incomplete-final-reads": unread_keys(run) or _unanswered(run),
+        }
+    return (*(Caveat(code, text) for code, text in texts.items() if text), *run.played.world.caveats)
 
 
 def extent_of(run: Measurement) -> str:
@@ -69,8 +76,7 @@ def _no_failover(run: Measurement) -> str:
 
 def _unanswered(run: Measurement) -> str:
     """The caveat of a run with final requests that no client got an answer to."""
-    first = run.played.summary.first_final
-    final = () if first is None else run.played.history.operations[first:]
+    final = run.final_operations
     asked = {(each.f, each.key, each.input) for each in final}
     unanswered = asked - {(each.f, each.key, each.input) for each in final if each.outcome == "ok"}
     if not unanswered:

@@ -2,7 +2,7 @@
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 from math import inf
 
@@ -50,6 +50,12 @@ class Measurement:
     def requested(self) -> int:
         """The number of operations that were invoked in the fault phase."""
         return sum(each.invoked < self.end for each in self.operations)
+
+    @cached_property
+    def final_operations(self) -> Sequence[Operation]:
+        """The workload's final requests, with their retries."""
+        first = self.played.summary.first_final
+        return () if first is None else self.played.history.operations[first:]
 
     @cached_property
     def leaders(self) -> Leaders:

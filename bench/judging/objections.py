@@ -18,6 +18,7 @@ from splitbrain.systems.database import READS
 
 from .fault_coverage import is_any_tested
 from .measurement import Measurement, span_of
+from .unread_keys import requires_final_reads, unread_keys
 from .unserved_majority import unserved_majority
 from .writes import acknowledged_writes
 
@@ -176,6 +177,11 @@ def stopped_serving_one_kind(run: Measurement) -> str:
     return ""
 
 
+def no_final_read(run: Measurement) -> str:
+    """A written key was not read after the faults, although the system promises to recover."""
+    return unread_keys(run) if requires_final_reads(run) else ""
+
+
 def no_operation_under_faults(run: Measurement) -> str:
     """All faults fell between the operations."""
     if not run.effective or any(map(run.active.meets, run.operations)):
@@ -221,6 +227,7 @@ OBJECTIONS: Final[Sequence[tuple[Grade, str, Callable[[Measurement], str]]]] = (
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", few_successes),
     ("vacuous", "stopped-serving", stopped_serving),
+    ("vacuous", "unread-keys", no_final_read),
     ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
     ("inert", "no-operation-under-faults", no_operation_under_faults),
     ("vacuous", "no-fault-tested", no_fault_tested),
@@ -232,6 +239,7 @@ TO_APPLICATIONS: Final[Sequence[tuple[Grade, str, Callable[[Measurement], str]]]
     ("vacuous", "no-write-before-recovery", no_write_before_recovery),
     ("vacuous", "few-successes", little_work),
     ("vacuous", "stopped-serving", stopped_serving),
+    ("vacuous", "unread-keys", no_final_read),
     ("vacuous", "partly-stopped-serving", stopped_serving_one_kind),
     ("vacuous", "no-fault-tested", no_fault_tested),
 )

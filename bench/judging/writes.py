@@ -28,16 +28,23 @@ def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Chec
     for model in filter(None, map(model_in, checkers)):
         if reads := _reads(model, succeeded):
             others = set(model.functions) - {each.f for each in succeeded if each.index in reads}
-            if any(each.f in others or _is_write(each) for each in operations):
+            if any(each.f in others or is_write(each) for each in operations):
                 return [each for each in succeeded if each.index not in reads and _may_write(each, model)]
-    if not any(map(_is_write, operations)):
+    if not any(map(is_write, operations)):
         return None
-    return [each for each in succeeded if _is_write(each) and each.output is not False]
+    return [each for each in succeeded if is_write(each) and each.output is not False]
 
 
 def is_reading_transaction(op: Invocation) -> bool:
     """Whether the operation is a transaction whose steps all read."""
-    return op.f == "txn" and isinstance(op.input, tuple) and are_steps(op.input) and not _is_write(op)
+    return op.f == "txn" and isinstance(op.input, tuple) and are_steps(op.input) and not is_write(op)
+
+
+def is_write(operation: Operation | Invocation) -> bool:
+    """Whether the operation is a write, judging by its name or its transaction steps."""
+    if operation.f == "txn" and isinstance(steps := operation.input, tuple) and are_steps(steps):
+        return any(isinstance(step, tuple) and step[0] not in READS for step in steps)
+    return operation.f in WRITES
 
 
 def _reads(model: Model, succeeded: Sequence[Operation]) -> set[int]:
@@ -48,10 +55,4 @@ def _reads(model: Model, succeeded: Sequence[Operation]) -> set[int]:
 
 
 def _may_write(operation: Operation, model: Model) -> bool:
-    return (operation.f in model.functions or _is_write(operation)) and operation.output is not False
-
-
-def _is_write(operation: Operation | Invocation) -> bool:
-    if operation.f == "txn" and isinstance(steps := operation.input, tuple) and are_steps(steps):
-        return any(isinstance(step, tuple) and step[0] not in READS for step in steps)
-    return operation.f in WRITES
+    return (operation.f in model.functions or is_write(operation)) and operation.output is not False

@@ -78,6 +78,8 @@ def verify(
         raise KeyboardInterrupt
     if _passes(result):
         _note_excuses(result)
+        for caveat in record.caveats:
+            _note(f"caveat [{caveat.code}]: {caveat.text}")
         if record.grade == "unknown":
             _note(f"the explicit requests were inconclusive: {record.sentence}")
         return _discarded(result)

@@ -20,6 +20,7 @@ from splitbrain.reports.words import counted, variant
 
 from ...exits import INVALID
 from ..running.row import INCONCLUSIVE, Arcs, Row
+from .caveats import CaveatCounts
 from .symptom import Symptom, is_known
 
 GRADES: Final = ("valid", "invalid", "crashed", "inconclusive")
@@ -122,6 +123,7 @@ class Tally:
         """The sum of what the runs of each system have tested."""
         self.warned: dict[str, tuple[int, Row]] = {}
         """For each system, how many runs passed with a warning, and the first of them in the plan."""
+        self.caveats = CaveatCounts()
         self.excuses: dict[tuple[str, str], tuple[int, str]] = {}
         """For each system and each kind of excused failure, the first seed with it and its warning."""
         self.sites: dict[str, SiteCoverage] = {}
@@ -174,6 +176,11 @@ class Tally:
 
     def name_of(self, system: str) -> str:
         return shown_name(system, self._names)
+
+    @property
+    def caveat_sentences(self) -> list[str]:
+        """One line for each system and each type of caveat that its passed runs have."""
+        return [f"{self.name_of(each.system)}: {each.sentence}" for each in self.caveats.listed()]
 
     def new_arcs(self, row: Row) -> Arcs | None:
         """The arcs of a test that no counted test of its system has taken."""

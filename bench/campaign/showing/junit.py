@@ -42,7 +42,8 @@ def junit(name: str, triage: Triage, *, interrupted: bool = False, seconds: floa
     suites = Element("testsuites", {"name": plain(name), **size})
     suite = SubElement(suites, "testsuite", {"name": plain(name), "skipped": str(outcomes["skipped"]), **size})
     suite.extend(cases)
-    SubElement(suite, "system-out").text = ": ".join(filter(None, (triage.headline, tally.outcome)))
+    headline = ": ".join(filter(None, (triage.headline, tally.outcome)))
+    SubElement(suite, "system-out").text = "\n".join((headline, *map(printable, tally.caveat_sentences)))
     indent(suites)
     return tostring(suites, encoding="unicode") + "\n"
 

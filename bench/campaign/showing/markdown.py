@@ -27,6 +27,8 @@ def markdown(name: str, triage: Triage) -> str:
     lines += [_row(row) for row in rows]
     for system, tested in sorted(tally.by_system.items()):
         lines += ["", _cell(tally.name_of(system)) + ": " + _escaped(printable(tested_sentence(tested)))]
+    for sentence in tally.caveat_sentences:
+        lines += ["", _escaped(printable(sentence))]
     for system, shares in tally.assertions.items():
         lines += ["", f"Assertions in {_cell(tally.name_of(system))}: {shares_sentence(shares)}", ""]
         lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
