@@ -27,31 +27,31 @@ _LARGEST_EXACT: Final = 2**53
 _ESCAPE_OR_WORD: Final = re.compile(r"\\+[nrt]|(\w+)")
 
 
-def encode(value: Any, depth: int = 50) -> Json:
-    """The value as JSON, down to a depth."""
+def encode(value: Any, depth: int = 50, ancestors: tuple[int, ...] = ()) -> Json:
+    """The value as JSON, down to a depth. `ancestors` has the ids of the enclosing values, to detect cycles."""
     kind = type(value)
     if value is None or kind is bool or (kind in (int, float) and abs(value) < _LARGEST_EXACT):
         return value
     if kind is str:
         return value if value.isascii() else encodable(value)
-    if not depth:
+    if not depth or id(value) in ancestors:
         return {"$raw": "…"}
-    if isinstance(value, msgspec.Struct):
-        return {"$": kind.__name__} | {
-            f".{name}": encode(getattr(value, name), depth - 1) for name in value.__struct_fields__
-        }
-    if isinstance(value, tuple | list):
-        names = getattr(value, "_fields", ())
-        return (
-            encode(dict(zip(names, value, strict=True)), depth)
-            if names
-            else [encode(item, depth - 1) for item in value]
-        )
-    if isinstance(value, Mapping):
-        return {segment(key): encode(item, depth - 1) for key, item in value.items()}
-    if isinstance(value, set | frozenset):
-        return {"$set": [encode(item, depth - 1) for item in sorted(value, key=repr)]}
-    return {"$raw": value.name if isinstance(value, Enum) else encodable(without_addresses(repr(value)))}
+    try:
+        return _encode_object(value, depth, (*ancestors, id(value)))
+    except Exception:  # The user's methods can raise anything.
+        return {"$raw": unavailable(value)}
+
+
+def safe_repr(value: object) -> str:
+    """Return a `repr` that never raises, and that is equal in equal runs."""
+    try:
+        return without_addresses(repr(value))
+    except Exception:  # Even an integer raises ValueError, if it has too many digits.
+        return hex(value) if type(value) is int else unavailable(value)
+
+
+def unavailable(value: object) -> str:
+    return f"<{type(value).__name__}: unavailable>"
 
 
 def without_addresses(representation: str) -> str:
@@ -127,6 +127,26 @@ def has_key(value: Json, keys: Sequence[str]) -> bool:
     """Whether an encoded value has all words of one of the keys."""
     words = words_in(value) if keys else set()
     return any(words_in(key) <= words for key in keys)
+
+
+def _encode_object(value: Any, depth: int, ancestors: tuple[int, ...]) -> Json:
+    if isinstance(value, msgspec.Struct):
+        return {"$": type(value).__name__} | {
+            f".{name}": encode(getattr(value, name), depth - 1, ancestors) for name in value.__struct_fields__
+        }
+    if isinstance(value, tuple | list):
+        names = getattr(value, "_fields", ())
+        return (
+            encode(dict(zip(names, value, strict=True)), depth, ancestors)
+            if names
+            else [encode(item, depth - 1, ancestors) for item in value]
+        )
+    if isinstance(value, Mapping):
+        return {segment(key): encode(item, depth - 1, ancestors) for key, item in value.items()}
+    if isinstance(value, set | frozenset):
+        return {"$set": [encode(item, depth - 1, ancestors) for item in sorted(value, key=safe_repr)]}
+    is_named = isinstance(value, Enum) and value.name  # An empty Flag has no name.
+    return {"$raw": value.name if is_named else encodable(safe_repr(value))}
 
 
 def _pieces(value: Json, is_compact: bool = False) -> Iterator[str]:
