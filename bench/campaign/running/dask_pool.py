@@ -1,57 +1,61 @@
 """Runs tests on a Dask cluster.
 
 Every worker, whenever it joins, first gets a setup task, which checks its code. Batches of jobs are then pinned to the
-workers that have passed. If a worker is lost, its jobs are submitted again, and any late reply is ignored.
+workers that have passed. If a worker is lost or frozen, its jobs are submitted again, and a late reply is ignored.
 """
 
-import logging
-import re
 import time
 import uuid
 import warnings
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import CancelledError
+from concurrent.futures import CancelledError, Future, wait
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from functools import cached_property
-from importlib import import_module
+from math import inf
 from pathlib import Path
 from queue import Empty, SimpleQueue
 from types import TracebackType
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 import msgspec
 from msgspec.structs import replace
 
 from splitbrain.errors import RunDirectoryError, UsageError
-from splitbrain.support.installation import install_command
 
 from ...definition.paths import shown_path
 from ...worlds.bundle import Bundle, relocated
 from . import dask_worker
 from .batches import Batch, BatchQueue
+from .dask_calls import CALL_TIMEOUT_SECONDS, connect, start_call
 from .dask_messages import TOPIC, Reply, setup_of, unpack
 from .job import Job, without_result
 from .loop import TICK
 from .pool import Limits
 from .row import DIED, Row
 
-PATIENCE: Final = 10
-"""Seconds that the scheduler has to answer."""
+SCHEDULER_TIMEOUT_SECONDS: Final = 60
+WORKER_TIMEOUT_SECONDS: Final = 30
+"""A worker that has not responded to a ping for this long is frozen. It is used again if it recovers."""
+PING_INTERVAL_SECONDS: Final = 5
 POLL_SECONDS: Final = 1.0
 """How often the scheduler is asked for its workers."""
 MOST_LOST_WORKERS: Final = 4
 """A job is given up when so many workers have died with it. Dask's default is the same."""
-ADDRESS: Final = re.compile(r"(?:(?:tcp|tls)://)?(?:\[[^]]+\]|[^/:\[\]]+):\d+")
 
 
 @dataclass
 class _Worker:
     address: str
     threads: int
-    is_ready: bool = False
+    state: Literal["joined", "setting up", "ready", "frozen"] = "joined"
     refusal: str = ""
+    ping: Future[None] | None = None
+    pinged_at: float = -inf
+
+    @property
+    def is_usable(self) -> bool:
+        return self.state != "frozen" and not self.refusal
 
 
 @dataclass
@@ -60,7 +64,7 @@ class _Task:
 
     worker: _Worker
     batch: Batch | None = None
-    download_seconds: float = PATIENCE
+    download_seconds: float = CALL_TIMEOUT_SECONDS
 
     @property
     def jobs(self) -> list[Job]:
@@ -97,9 +101,10 @@ class Cluster:
         self._early_rows: dict[int, Row] = {}
         self._rows: list[Row] = []
         self._warnings: list[str] = []
+        self._archive: Any = None
         self._next_poll = 0.0
         self._without_workers_since: float | None = None
-        self._client = _connect(address)
+        self._client = connect(address)
         try:
             self._start()
         except BaseException:
@@ -114,14 +119,13 @@ class Cluster:
     ) -> None:
         """Stop the running jobs, and download the failures that they have stored."""
         if self._client.status == "running":
-            with suppress(OSError):
-                self._close_on([*self._workers])
+            self._close_sessions()
             for future, task in self._running.items():
                 if failed := [job for job in task.jobs if job.number in self._early_rows and not job.shrink_seconds]:
                     with suppress(Exception):  # Dask re-raises any error of the task. The failure is counted anyway.
-                        _store(failed, msgspec.msgpack.decode(future.result(PATIENCE), type=Reply))
+                        _store(failed, msgspec.msgpack.decode(future.result(CALL_TIMEOUT_SECONDS), type=Reply))
         with suppress(OSError):  # as it is when the scheduler is gone
-            self._client.close(timeout=PATIENCE)
+            self._client.close(timeout=CALL_TIMEOUT_SECONDS)
 
     @property
     def busy(self) -> bool:
@@ -131,7 +135,7 @@ class Cluster:
     @property
     def threads(self) -> int:
         """How many tests its workers can run at once."""
-        return sum(worker.threads for worker in self._workers.values() if not worker.refusal)
+        return sum(worker.threads for worker in self._workers.values() if worker.is_usable)
 
     def takes(self, job: Job) -> bool:
         """Whether a thread is free for it. One job is always taken, so that `wait` notices missing workers."""
@@ -154,14 +158,14 @@ class Cluster:
         """Wait until one of the present workers is ready."""
         with self._connected():
             try:
-                self._client.run_on_scheduler(dask_worker.close, self._campaign)  # It unpickles each task.
+                self._client.run_on_scheduler(dask_worker.ping, callback_timeout=SCHEDULER_TIMEOUT_SECONDS)
             except OSError:
                 raise
             except Exception as error:
                 raise UsageError(f"the scheduler {self._address} {_not_installed(error)}") from None
             self._client.subscribe_topic(TOPIC, self._events.put)
         self._step(0)
-        while self._running and not self._free_threads():
+        while self.threads and not self._free_threads():
             self._step(TICK)
         if self._workers and not self.threads:
             others = f"; the other {len(self._workers) - 1} cannot run the tests either" * (len(self._workers) > 1)
@@ -173,6 +177,8 @@ class Cluster:
         with self._connected():
             if time.monotonic() >= self._next_poll:
                 self._poll_workers()
+            for worker in self._workers.values():
+                self._monitor(worker)
             for worker in self._free_threads()[: len(self._queue.batches)]:
                 self._submit_batch(worker, self._queue.batches.popleft())
             with suppress(Empty):
@@ -186,30 +192,61 @@ class Cluster:
 
     def _poll_workers(self) -> None:
         self._next_poll = time.monotonic() + POLL_SECONDS
-        present = self._client.nthreads()
-        for future, task in [*self._running.items()]:
-            if task.worker.address not in present:
-                self._retry(future, f"the worker {task.worker.address} was lost")
-        joined = [address for address in present if address not in self._workers]
+        present = self._client.nthreads(callback_timeout=SCHEDULER_TIMEOUT_SECONDS)
+        lost = [worker for address, worker in self._workers.items() if address not in present]
         self._workers = {each: self._workers.get(each) or _Worker(each, present[each]) for each in present}
-        for address, error in self._close_on(joined).items():
-            if error is None:
-                self._submit_setup(self._workers[address])
-            elif isinstance(error, OSError):  # It is starting or stopping. The next poll tries again.
-                del self._workers[address]
-            else:
-                self._exclude(self._workers[address], address, f"it {_not_installed(error)}")
+        for worker in lost:
+            self._abandon(worker, f"the worker {worker.address} was lost")
 
-    def _close_on(self, addresses: list[str]) -> dict[str, BaseException | None]:
-        """This also shows which workers can load Splitbrain. A task that it cannot unpickle may crash a worker."""
-        if not addresses:
-            return {}
-        return dict(self._client.run(dask_worker.close, self._campaign, workers=addresses, on_error="return"))
+    def _monitor(self, worker: _Worker) -> None:
+        """Send the worker's next ping, or handle the response or timeout of its last one."""
+        elapsed = time.monotonic() - worker.pinged_at
+        if worker.ping is None:
+            if elapsed > PING_INTERVAL_SECONDS and not worker.refusal:
+                worker.ping = start_call(self._client, worker.address, dask_worker.ping)
+                worker.pinged_at = time.monotonic()
+        elif worker.ping.done():
+            error, worker.ping = worker.ping.exception(), None
+            if isinstance(error, OSError):
+                self._mark_frozen(worker)
+            elif error is not None:
+                self._exclude(worker, worker.address, f"it {_not_installed(error)}")
+            elif worker.state in ("joined", "frozen"):
+                self._submit_setup(worker)
+        elif elapsed > WORKER_TIMEOUT_SECONDS:
+            self._mark_frozen(worker)
+
+    def _mark_frozen(self, worker: _Worker) -> None:
+        if worker.state != "frozen":
+            worker.state = "frozen"
+            reason = f"the worker {worker.address} does not respond"
+            self._warnings.append(f"{reason}: it gets no tests until it recovers or you restart it")
+            self._abandon(worker, reason)
+
+    def _abandon(self, worker: _Worker, reason: str) -> None:
+        """Reschedule the worker's jobs. Restart the other setup tasks, which may wait for its copy of the bundle."""
+        self._archive = None
+        for future, task in [*self._running.items()]:
+            if task.worker is worker:
+                self._retry(future, reason)
+            elif task.batch is None:
+                self._retry(future, reason)
+                self._submit_setup(task.worker)
+
+    def _close_sessions(self) -> None:
+        workers = [worker for worker in self._workers.values() if worker.state != "frozen"]
+        calls = {start_call(self._client, each.address, dask_worker.close, self._campaign): each for each in workers}
+        for call in wait(calls, CALL_TIMEOUT_SECONDS).not_done:
+            call.cancel()
+            self._warn(f"the worker {calls[call].address} does not respond: restart it")
+        for worker in self._workers.values():
+            if worker.ping is not None:
+                worker.ping.cancel()
 
     def _free_threads(self) -> list[_Worker]:
         """Each ready worker, once for every thread without a task."""
         used = Counter(task.worker.address for task in self._running.values())
-        ready = (worker for worker in self._workers.values() if worker.is_ready and not worker.refusal)
+        ready = (worker for worker in self._workers.values() if worker.state == "ready" and not worker.refusal)
         return [worker for worker in ready for _ in range(worker.threads - used[worker.address])]
 
     def _exclude(self, worker: _Worker, name: str, reason: str) -> None:
@@ -232,14 +269,15 @@ class Cluster:
 
     # Tasks
 
-    @cached_property
-    def _archive(self) -> Any:
-        """The bundle as a task's result. Unlike scattered data, that survives the loss of all workers."""
-        with warnings.catch_warnings(action="ignore"):  # Dask warns of large tasks.
-            return self._client.submit(bytes, self._bundle.archive, key=f"splitbrain-bundle-{self._bundle.digest}")
+    def _upload_bundle(self, worker: _Worker) -> Any:
+        """Return the bundle as a task's result. It is uploaded to one worker, from which the others fetch it."""
+        if self._archive is None:
+            with warnings.catch_warnings(action="ignore"):  # Dask warns of large tasks.
+                self._archive = self._client.submit(bytes, self._bundle.archive, workers=[worker.address], pure=False)
+        return self._archive
 
     def _submit_setup(self, worker: _Worker, archive: Any = None) -> None:
-        worker.is_ready = False
+        worker.state = "setting up"
         self._submit(_Task(worker), dask_worker.set_up, self._setup, archive)
 
     def _submit_batch(self, worker: _Worker, batch: Batch) -> None:
@@ -277,11 +315,11 @@ class Cluster:
         if reply.refusal:
             self._exclude(worker, reply.worker, reply.refusal)
         elif reply.needs_bundle:
-            self._submit_setup(worker, self._archive)
-        elif reply.needs_setup and worker.is_ready:
+            self._submit_setup(worker, self._upload_bundle(worker))
+        elif reply.needs_setup and worker.state == "ready":
             self._submit_setup(worker)
         elif task.batch is None:
-            worker.is_ready = True
+            worker.state = "ready"
 
     def _accept_rows(self, jobs: Sequence[Job], reply: Reply) -> None:
         _store(jobs, reply)
@@ -326,23 +364,10 @@ class Cluster:
             raise
         except Exception as error:  # A client that has lost its scheduler raises errors of several types.
             if isinstance(error, OSError | CancelledError) or self._client.status != "running":
-                raise ConnectionError(f"{self._address}: the scheduler is gone: {error}") from None
+                raise ConnectionError(
+                    f"{self._address}: the scheduler is gone: {str(error) or 'no response'}"
+                ) from None
             raise
-
-
-def _connect(address: str) -> Any:
-    if not ADDRESS.fullmatch(address):
-        raise UsageError(f"--cluster must be an address such as tcp://scheduler:8786, not {address!r}")
-    try:
-        dask: Any = import_module("distributed")
-    except ImportError:
-        raise UsageError(f"--cluster needs Dask: {install_command('splitbrain[cluster]')}") from None
-    for logger in ("distributed", "distributed.client"):
-        logging.getLogger(logger).setLevel(logging.CRITICAL + 1)  # what matters is said here, in a line
-    try:
-        return dask.Client(address, timeout=PATIENCE, set_as_default=False)
-    except (OSError, ValueError) as error:
-        raise UsageError(f"{address}: no Dask scheduler responds: {error}") from None
 
 
 def _not_installed(error: BaseException) -> str:

@@ -64,6 +64,10 @@ def run_batch(campaign: str, jobs: bytes) -> bytes:
         return session.run(msgspec.json.decode(jobs, type=list[Job]))
 
 
+def ping() -> None:
+    """Show that this worker responds and can load Splitbrain. A task that it cannot unpickle could crash it."""
+
+
 def close(campaign: str) -> None:
     """Stop the jobs of a campaign and remove its files, if there are any."""
     if session := _sessions.pop(campaign, None):

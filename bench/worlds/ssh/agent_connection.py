@@ -9,8 +9,8 @@ import shlex
 import socket
 import threading
 import time
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -96,9 +96,10 @@ class RemoteAgent:
             self._upload(upload.installed)
             self._channel = transport.open_session(timeout=CONNECT)
             self._channel.settimeout(ANSWER)
-            self._channel.exec_command(f"exec {shlex.quote(remote.python)} {self.directory}/agent.py")
             self._arrived = bytearray()
-            self.told = self._greeting(remote)
+            with self._deadline():
+                self._channel.exec_command(f"exec {shlex.quote(remote.python)} {self.directory}/agent.py")
+                self.told = self._greeting(remote)
         except (OSError, EOFError, paramiko.SSHException) as error:
             self._client.close()
             raise UsageError(f"{host}: the agent cannot be started: {str(error) or type(error).__name__}") from None
@@ -206,8 +207,24 @@ class RemoteAgent:
             if thread is not None:
                 thread.join(ANSWER)
 
+    @contextmanager
+    def _deadline(self) -> Iterator[None]:
+        """Disconnect and raise TimeoutError if the block takes too long. Paramiko's requests have no timeout."""
+        reason = f"no response for {ANSWER:g} s"
+        timer = threading.Timer(ANSWER, self._lose, [reason])
+        expires = time.monotonic() + ANSWER
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+            timer.join()
+            if time.monotonic() >= expires:
+                raise TimeoutError(reason)
+
     def _files(self) -> paramiko.SFTPClient:
-        files = self._client.open_sftp()
+        with self._deadline():
+            files = self._client.open_sftp()
         channel = files.get_channel()
         assert channel is not None
         channel.settimeout(ANSWER)

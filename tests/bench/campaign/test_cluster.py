@@ -151,7 +151,7 @@ def test_files_come_back_whole_also_by_the_tarfile_of_python_3_11_2(
 
 
 def test_an_address_where_nobody_is(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.campaign.running.dask_pool.PATIENCE", 0.1)
+    monkeypatch.setattr("splitbrain.bench.campaign.running.dask_calls.CALL_TIMEOUT_SECONDS", 0.1)
     assert main.run(["campaign", "ping_pong", "--cluster", "tcp://127.0.0.1:1"]) == 254
     assert "tcp://127.0.0.1:1: no Dask scheduler responds" in capsys.readouterr().err
     assert main.run(["campaign", "ping_pong", "--cluster", "127.0.0.1"]) == 254

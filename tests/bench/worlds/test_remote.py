@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import paramiko
 import pytest
 import sshd
 from msgspec.structs import replace
@@ -212,6 +213,22 @@ def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: ssh
         UsageError, match=r"instead of an agent message: .*: the user's shell startup files must print nothing"
     ):
         KIND.open(Setting(test, system, deploy(2, None)))
+
+
+@pytest.mark.slow
+def test_a_host_that_stops_responding_during_setup_times_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    invoke_subsystem = paramiko.Channel.invoke_subsystem
+    with sshd.hosts(tmp_path, 1) as single:
+
+        def unplug_first(channel: paramiko.Channel, name: str) -> None:
+            single.hosts[0].unplug()
+            invoke_subsystem(channel, name)
+
+        monkeypatch.setattr(paramiko.Channel, "invoke_subsystem", unplug_first)
+        monkeypatch.setattr(agent_connection, "ANSWER", 0.5)
+        test = example(world="remote", remote=sshd.reached(single))
+        with pytest.raises(UsageError, match="no response"):
+            KIND.open(Setting(test, system, deploy(2, None)))
 
 
 @pytest.mark.slow
