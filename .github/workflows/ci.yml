@@ -21,11 +21,11 @@ jobs:
           - {python: "3.11", step: packages}
           - {python: "3.14", step: packages}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         if: contains(fromJSON('["servers", "containers", "glibc"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
@@ -41,11 +41,11 @@ jobs:
         include:
           - {python: "3.14", step: url}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         if: contains(fromJSON('["servers", "containers", "conda", "lowest"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
@@ -58,13 +58,13 @@ jobs:
       matrix:
         python: ["3.11", "3.14"]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         id: python
         with:
           python-version: ${{ matrix.python }}
       - name: Get the tests of this Python
-        uses: actions/checkout@v4
+        uses: actions/checkout@v6
         with:
           repository: python/cpython
           ref: v${{ steps.python.outputs.python-version }}
@@ -81,8 +81,8 @@ jobs:
         os: [macos-latest, windows-latest]
         python: ["3.11", "3.14"]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
       - run: pip install . pytest pytest-timeout pytest-xdist
