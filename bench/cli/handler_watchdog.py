@@ -13,6 +13,7 @@ from typing import Final
 import click
 
 from splitbrain.reports.words import printable
+from splitbrain.support.debugger import is_at_breakpoint
 
 SAY, END = 5, 60
 """Seconds after which a handler that has not returned is named, and after which the run is interrupted."""
@@ -35,7 +36,7 @@ def _watch(thread: int) -> None:
     while True:
         time.sleep(1)
         frame = sys._current_frames().get(thread)
-        handler = handler_of(frame)
+        handler = None if is_at_breakpoint(frame) else handler_of(frame)
         looks = looks + 1 if handler is not None and handler is last else 0
         last = handler
         if handler is not None and looks in (SAY, END):

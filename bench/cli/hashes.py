@@ -10,6 +10,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
+from splitbrain.support.debugger import is_under_debugger
+
 SIMULATING: Final = ("run", "replay", "shrink", "explain", "demo", "explore", "lab")
 HASHES: Final = "PYTHONHASHSEED"
 BEFORE: Final = "SPLITBRAIN_HASHSEED"
@@ -31,7 +33,10 @@ def fix_hashes(arguments: Sequence[str]) -> None:
         return
     ours = os.path.splitext(os.path.basename(sys.argv[0]))[0] in ("splitbrain", "__main__")
     settled = not sys.flags.hash_randomization or sys.flags.ignore_environment
-    if not ours or settled or sys.gettrace() or not arguments or arguments[0] not in SIMULATING:
+    if not ours or settled or not arguments or arguments[0] not in SIMULATING:
+        return
+    if sys.gettrace() or is_under_debugger():  # A restart would lose the breakpoints or the coverage data.
+        sys.stderr.write(f"note: under a debugger, set {HASHES}=0: otherwise set order varies, and runs may differ\n")
         return
     environment = {**os.environ, HASHES: "0", BEFORE: os.environ.get(HASHES, "")}
     command = [sys.executable, *sys.orig_argv[1:]]

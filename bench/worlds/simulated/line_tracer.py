@@ -2,8 +2,8 @@
 
 import sys
 from asyncio import CancelledError
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from dis import opname
 from functools import cache
@@ -51,20 +51,13 @@ class LineTracer:
         self._handlers: dict[str, _Handler] = {}
         self._current: _Handler | None = None
 
-    @contextmanager
-    def following(self, node: str, at_line: Callable[[str], None] | None) -> Iterator[None]:
+    def following(self, node: str, at_line: Callable[[str], None] | None) -> AbstractContextManager[None]:
         """Record for a node. `at_line` is given each line before it runs, and "" when the node's own code is left."""
-        with self._tracing(self._handlers.setdefault(node, _Handler(at_line))):
-            yield
+        return _Tracing(self, self._handlers.setdefault(node, _Handler(at_line)))
 
-    @contextmanager
-    def resting(self) -> Iterator[None]:
+    def resting(self) -> AbstractContextManager[None]:
         """Record nothing, while the bench does its own work in the middle of a handler."""
-        if self._current is None:
-            yield
-            return
-        with self._tracing(None):
-            yield
+        return nullcontext() if self._current is None else _Tracing(self, None)
 
     def has_followed(self, node: str) -> bool:
         """Whether there is a record for the node that was not taken yet."""
@@ -81,17 +74,6 @@ class LineTracer:
             if not code.co_name.startswith("<") and code.co_flags & CO_OPTIMIZED  # no module, and no body of a class
         )
         return Followed(tuple(calls), tuple(dict.fromkeys(handler.errors.values())), handler.uncaught)
-
-    @contextmanager
-    def _tracing(self, handler: _Handler | None) -> Iterator[None]:
-        before, trace = self._current, sys.gettrace()
-        self._current = handler
-        sys.settrace(None if handler is None else self._enter)
-        try:
-            yield
-        finally:
-            sys.settrace(trace)
-            self._current = before
 
     def _enter(self, frame: FrameType, event: str, argument: Any) -> Any:
         return self._step(frame, event, argument) if self._is_own(frame.f_code.co_filename) else None
@@ -130,6 +112,26 @@ class LineTracer:
         while caller is not None and not self._is_own(caller.f_code.co_filename):
             caller = caller.f_back
         return caller
+
+
+@dataclass
+class _Tracing:
+    """Replaces the trace function within a `with` block.
+
+    This must not be a generator: coverage.py would see it return without seeing it resume, and lose the caller's lines.
+    """
+
+    tracer: LineTracer
+    handler: _Handler | None
+
+    def __enter__(self) -> None:
+        self._previous_handler, self._previous_trace = self.tracer._current, sys.gettrace()
+        self.tracer._current = self.handler
+        sys.settrace(None if self.handler is None else self.tracer._enter)
+
+    def __exit__(self, *exception: object) -> None:
+        sys.settrace(self._previous_trace)
+        self.tracer._current = self._previous_handler
 
 
 def _line(frame: FrameType | None) -> str:

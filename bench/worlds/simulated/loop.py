@@ -11,6 +11,7 @@ from splitbrain.nemesis.fault import Moment
 from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.reports.origin import CRASH, Origin
 from splitbrain.support import native
+from splitbrain.support.debugger import is_debugger_exit
 from splitbrain.systems.codec import Codec
 from splitbrain.systems.node import Message
 from splitbrain.systems.system import Monitor, Platform
@@ -401,6 +402,8 @@ class Loop:
 
     def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
         """One line for the user; the traceback goes to the node's log."""
+        if is_debugger_exit(error):
+            raise KeyboardInterrupt
         if isinstance(error, HandlerError):
             host.write(str(error))
             return NodeError(str(error), host.name)
