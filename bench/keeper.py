@@ -51,6 +51,14 @@ def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict])
     )
 
 
+def with_inputs(recorded: Recorded, files_read: Sequence[str]) -> Recorded:
+    """Add the project files that the run has read to its `test.json`."""
+    from .definition.input_files import input_hashes  # A run that is not saved does not need it.
+
+    inputs = input_hashes(recorded.test, files_read)
+    return replace(recorded, provenance=replace(recorded.provenance, inputs=inputs))
+
+
 def write_finished(
     wanted: Path,
     recorded: Recorded,
@@ -202,6 +210,8 @@ class Keeper:
         try:
             PRESSES.hear()
             self._complete_journal(played.history)
+            if files_read := world.trace.files_read():
+                self._write(lambda place: place.update_test(with_inputs(place.recorded, files_read)))
             if world.spans:  # the journal has the times of the bench, and the verdict is about those of the clients
                 self._write(lambda place: place.write(HISTORY, jsonl.write(played.history).decode()))
             compressed = world.trace.compressed

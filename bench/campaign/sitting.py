@@ -73,7 +73,9 @@ class Sitting:
         self._tally = tally = night.tally
         self._repeats = RepeatJobs(night)
         self._done = set[int]()
+        self.inputs: dict[str, str] = {}
         for row in read_rows(night.directory):
+            self.inputs |= row.inputs or {}
             search.tell(row)
             self._done.add(row.number)
         self._shrinking: dict[int, str] = {}
@@ -195,6 +197,9 @@ class Sitting:
     def _tell(self, row: Row) -> None:
         self._done.add(row.number)
         self._search.tell(row)
+        new_inputs = {path: digest for path, digest in (row.inputs or {}).items() if path not in self.inputs}
+        self.inputs |= new_inputs
+        row = replace(row, inputs=new_inputs or UNSET)
         self._count(self._store, replace(row, sites=self._tally.new_sites(row), arcs=self._tally.new_arcs(row)))
         if not any(row.number == each.number for group in self._tally.groups.values() for each in group.examples):
             rmtree(held_place(self._night.directory, row.number), ignore_errors=True)

@@ -4,7 +4,6 @@ import re
 import shlex
 import sys
 from collections.abc import Iterator
-from contextlib import suppress
 from difflib import get_close_matches
 from functools import partial
 from pathlib import Path
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 import click
 from msgspec.structs import replace
 
+from splitbrain import __version__
 from splitbrain.errors import RunDirectoryError, UsageError
 from splitbrain.reports.overview import render_overview
 from splitbrain.reports.summary import Line
@@ -26,6 +26,7 @@ from ..campaign.remembering.memory import CAUSES, Memory, as_text
 from ..campaign.remembering.night import Night
 from ..campaign.remembering.nights import prune, recall
 from ..campaign.remembering.triage import Triage, triage_of
+from ..campaign.running.bundling import Bundler
 from ..campaign.running.code_version import changes, code_of, names_of
 from ..campaign.running.early_verdicts import EarlyVerdicts
 from ..campaign.running.inventory import require_runnable
@@ -33,7 +34,7 @@ from ..campaign.running.job import Job
 from ..campaign.running.plan import CampaignPlan
 from ..campaign.running.pool import Limits, Pool
 from ..campaign.running.search_jobs import SearchJobs
-from ..campaign.running.store import PAGE, ROWS, About, Store, campaigns, create, read_about
+from ..campaign.running.store import PAGE, ROWS, About, Store, campaigns, create, read_about, read_inputs
 from ..campaign.showing import words
 from ..campaign.showing.junit import junit as junit_of
 from ..campaign.showing.markdown import markdown as markdown_of
@@ -41,11 +42,11 @@ from ..campaign.showing.page import overview, redirect_to
 from ..campaign.sitting import Sitting
 from ..definition import catalogue
 from ..definition.dates import SEEDED
-from ..definition.own_files import unbundled_data
+from ..definition.input_files import current_hashes
 from ..directories.directory import explained, link_latest
 from ..directories.stored_bundles import prune_bundles, store_bundle
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
-from ..worlds.bundle import Bundle, bundle_of
+from ..worlds.provenance import changed_files
 from . import completion
 from .campaign_file import Contents, of_tests, read
 from .commands import keep_failing
@@ -166,7 +167,7 @@ def command(
         _require_same(resumed, about)
     limits = Limits(test_time / SECOND, test_memory)
     early, status = EarlyVerdicts(), Status()
-    bundle = _bundle(plan) if keep_bundle else None
+    bundler = Bundler(plan.tests, limits, _note) if keep_bundle else None
     executor: Cluster | Pool
     if cluster is None:
         at_once = 1 if all(test.alone for test in plan.tests) else jobs()
@@ -178,12 +179,13 @@ def command(
         from ..campaign.running.dask_pool import Cluster as Dask  # which few have
 
         patience = min(wait_for_workers, time_for or wait_for_workers) / SECOND
-        executor = Dask(cluster, limits, plan.tests, bundle or _bundle(plan), patience, early, status.complain)
+        bundle = (bundler or Bundler(plan.tests, limits, _note)).bundle
+        executor = Dask(cluster, limits, plan.tests, bundle, patience, early, status.complain)
         at_once, where = executor.threads, f"on {cluster}"
     directory = resumed or create(runs_dir, about)
     search = SearchJobs(plan.tests, runs_dir, directory)
-    if bundle is not None:  # A campaign that is killed needs it too.
-        store_bundle(runs_dir, bundle)
+    if bundler is not None:  # A campaign that is killed needs it too.
+        store_bundle(runs_dir, bundler.bundle)
     with Store(directory) as store:
         with explained(directory / CAUSES):
             (directory / CAUSES).unlink(missing_ok=True)  # If this sitting is killed, the file is out of date.
@@ -206,9 +208,12 @@ def command(
         triage = triage_of(night, interrupted=interrupted)
         if written(directory / CAUSES, lambda: as_text(triage.memory)):
             prune(runs_dir, triage.memory)
-        if bundle is not None and tally.groups:  # A concurrent campaign may have pruned it.
-            with suppress(RunDirectoryError):
-                store_bundle(runs_dir, bundle)
+        if bundler is not None and tally.groups:  # Store it again, because a concurrent campaign may have pruned it.
+            try:
+                bundler.extend(sitting.inputs)
+                store_bundle(runs_dir, bundler.bundle)
+            except (UsageError, RunDirectoryError) as error:
+                _note(f"the stored bundle may be incomplete: {error}")
         prune_bundles(runs_dir)
         show([Line(""), *words.summary(triage)] if verbosity() == "verbose" else [*words.digest(triage)])
         spent = words.time_spent(sitting.seconds, sitting.keeping_seconds, shrinks=bool(shrink_seconds))
@@ -241,13 +246,6 @@ def command(
     where = f"Report: {shown_path(page)}" if reported else f"Results: {shown_path(directory / ROWS)}"
     show([Line(where, "dim"), words.verdict_line(triage, spent)])
     return worst(codes), lambda: _document(directory, plan, triage, interrupted)
-
-
-def _bundle(plan: CampaignPlan) -> Bundle:
-    tests = [job.test for job in plan.tests]
-    if left_out := sorted({shown_path(path) for test in tests for path in unbundled_data(test)}):
-        _note(f"your code refers to files that are not bundled; if it needs them, pass --include {','.join(left_out)}")
-    return bundle_of(tests)
 
 
 def _newest_failure(directory: Path, plan: CampaignPlan, tally: Tally) -> Path | None:
@@ -309,9 +307,12 @@ def _name(text: str) -> str:
 def _require_same(directory: Path, now: About) -> None:
     """Raises UsageError if going on would mix results that have nothing to do with each other."""
     before = read_about(directory)
+    for version in {each.splitbrain for each in before.provenance.values()} - {__version__}:
+        raise UsageError(f"{directory}: Splitbrain {version} started that campaign: use it, or omit --resume")
     if _without_fixed(before.plan) != _without_fixed(now.plan):
         raise UsageError(f"{directory}: that campaign has different configurations: omit --resume to start a new one")
-    for change in changes(before.provenance, now.provenance):
+    inputs = read_inputs(directory)
+    for change in (*changes(before.provenance, now.provenance), *changed_files(inputs, current_hashes(inputs))):
         raise UsageError(
             f"{directory}: {change}: check out the recorded version, or omit --resume to start a new campaign"
         )

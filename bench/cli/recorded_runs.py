@@ -19,11 +19,11 @@ from ..definition.paths import command_from, name_from, path_from
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import Test
 from ..directories.directory import Recorded, Results, read_plan, read_recorded, read_results
-from ..directories.stored_bundles import find_bundle, unpack_bundle
+from ..directories.stored_bundles import find_bundle, require_readable_bundles, unpack_bundle
 from ..driving.replay_command import replay_command
 from ..run import Progress, Recording, RunResult, run
 from ..worlds.bundle import relocated
-from ..worlds.provenance import changed_files
+from ..worlds.provenance import changed_files, changed_inputs
 
 
 def recorded_here(directory: Path) -> Recorded:
@@ -47,13 +47,15 @@ def recorded_here(directory: Path) -> Recorded:
         upgrade=":".join(command_from(origin, program) for program in test.upgrade.split(":")),
         include=",".join(os.path.join(origin, pattern) for pattern in test.include.split(",") if pattern),
     )
-    return replace(recorded, test=moved)
+    inputs = {os.path.relpath(Path(origin, path)): digest for path, digest in recorded.provenance.inputs.items()}
+    return Recorded(test=moved, provenance=replace(recorded.provenance, inputs=inputs))
 
 
 @contextmanager
 def in_bundle(directory: Path) -> Iterator[Recorded]:
     """Work in the stored bundle of a run, given by its absolute path. Raises UsageError if there is none."""
     if (stored := find_bundle(directory)) is None:
+        require_readable_bundles(directory)
         raise UsageError(
             f"{directory}: no bundle was stored for this run: pass --keep-bundle to the campaign, "
             "and copy its whole runs directory"
@@ -87,7 +89,7 @@ def with_present_command(results: Results, directory: Path) -> Results:
     if not may_load():
         return replace(results, record=replace(record, command=replay_command(directory)))
     command, promise = _command(record.command, recorded, directory), record.again
-    if changed := changed_files(recorded.provenance.files, hashes(recorded.test)):
+    if changed := changed_files(recorded.provenance.files, hashes(recorded.test)) + changed_inputs(recorded.provenance):
         promise = f"runs it again, but perhaps not exactly, because {', and '.join(changed)}"
     return replace(results, record=replace(record, command=command, again=promise))
 

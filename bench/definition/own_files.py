@@ -4,7 +4,6 @@ These are the modules of the system and the workload, the programs of `--bin`, a
 and that is not installed. A run records their hashes, so that it is never mixed up with a run of other code.
 """
 
-import glob
 import hashlib
 import os
 import shlex
@@ -22,7 +21,9 @@ from splitbrain.support.loading import resolve
 from splitbrain.systems.running.names import is_cluster, is_url
 
 from .catalogue import SOLUTION, is_simulated_compose_file
+from .included_paths import included_paths
 from .mentions import Mentions, mentions_in
+from .secret_files import is_likely_secret
 from .test import Test
 
 SCRIPTS: Final = frozenset((".py", ".js", ".mjs", ".ts", ".rb", ".lua", ".pl", ".sh", ".jar"))
@@ -49,10 +50,7 @@ def own_files(test: Test) -> set[OwnFile]:
 
 def included(patterns: str) -> Iterator[OwnFile]:
     """The files of `--include`. A folder stands for all files below it."""
-    for pattern in filter(None, patterns.split(",")):
-        for match in map(Path, [pattern] if os.path.exists(pattern) else glob.glob(pattern, recursive=True)):
-            paths = (path for path in (match, *match.rglob("*")) if "__pycache__" not in path.parts)
-            yield from filter(None, map(_file_at, paths))
+    return filter(None, map(file_at, included_paths(patterns)))
 
 
 def unbundled_data(test: Test) -> list[Path]:
@@ -74,13 +72,27 @@ def hashes(test: Test) -> dict[str, str]:
     """A short hash of the content of each of the user's files, by the file's name."""
     found: dict[str, list[str]] = {}
     for file in own_files(test):
-        with suppress(OSError), open(file.path, "rb") as opened:
-            found.setdefault(file.name, []).append(hashlib.file_digest(opened, "sha256").hexdigest()[:16])
+        if digest := short_hash(file.path):
+            found.setdefault(file.name, []).append(digest)
     if is_simulated_compose_file(test.system, test.world):
         with suppress(UsageError):
             of_services = resolve("splitbrain.bench.applications.declare:hashes_of")(test.system, dict(test.options))
             found |= {name: [digest] for name, digest in of_services.items()}
     return {name: " ".join(sorted(digests)) for name, digests in sorted(found.items())}
+
+
+def short_hash(path: Path) -> str:
+    """Return the first digits of a file's SHA-256, or "" if it is not a readable regular file."""
+    with suppress(OSError):
+        if path.is_file():
+            with open(path, "rb") as file:
+                return hashlib.file_digest(file, "sha256").hexdigest()[:16]
+    return ""
+
+
+def file_at(path: str | Path) -> OwnFile | None:
+    whole = Path(os.path.abspath(path))
+    return OwnFile(whole.parent, whole.name) if os.path.isfile(whole) else None
 
 
 def named_paths(test: Test) -> tuple[str, ...]:
@@ -93,7 +105,7 @@ def module_file(name: str) -> OwnFile | None:
     """The file of a system or workload such as `store:system` or `tests/store.py:system`; None for any other name."""
     module = name.rpartition(":")[0]
     if name.endswith(".py") or module.endswith(".py"):
-        return _file_at(name if name.endswith(".py") else module)
+        return file_at(name if name.endswith(".py") else module)
     if is_url(name) or SOLUTION.fullmatch(name) or not all(map(str.isidentifier, module.split("."))):
         return None
     return _module(module, [Path(each) for each in ("", *sys.path)])
@@ -127,7 +139,7 @@ def _others(test: Test) -> Iterator[OwnFile]:
         paths += map(str, sorted(Path(solution[4]).glob("*.py")))
     elif is_cluster(test.system) and not is_url(test.system):
         paths.append(test.system.partition("#")[0])
-    return filter(None, map(_file_at, dict.fromkeys(paths)))
+    return filter(None, map(file_at, dict.fromkeys(paths)))
 
 
 def _words(command: str) -> list[str]:
@@ -139,11 +151,6 @@ def _words(command: str) -> list[str]:
     except ValueError:
         return []
     return [shutil.which(word) or word for word in words] if len(words) == 1 else words
-
-
-def _file_at(path: str | Path) -> OwnFile | None:
-    whole = Path(os.path.abspath(path))
-    return OwnFile(whole.parent, whole.name) if os.path.isfile(whole) else None
 
 
 def _module(module: str, folders: Sequence[Path]) -> OwnFile | None:
@@ -160,7 +167,7 @@ def _module(module: str, folders: Sequence[Path]) -> OwnFile | None:
     for name in names:
         if path.as_posix().endswith(f"/{name}"):
             return OwnFile(path.parents[name.count("/")], name)
-    return _file_at(path)
+    return file_at(path)
 
 
 def _reached_from(first: Sequence[OwnFile]) -> set[OwnFile]:
@@ -180,12 +187,15 @@ def _used_by(file: OwnFile) -> Iterator[OwnFile]:
     """The modules that a Python file imports, and the programs that it names, as in `["node", "server.js"]`."""
     folders = [file.folder, *map(Path, sys.path)]
     yield from filter(None, (_module(module, folders) for module in _mentions(file).modules))
-    yield from (named for named in _named_by(file) if named.path.suffix in SCRIPTS or os.access(named.path, os.X_OK))
+    for named in _named_by(file):
+        is_program = named.path.suffix in SCRIPTS or os.access(named.path, os.X_OK)
+        if is_program and not is_likely_secret(named.path):
+            yield named
 
 
 def _named_by(file: OwnFile) -> Iterator[OwnFile]:
     """The files that a Python file names, relative to itself or to the working directory."""
-    return filter(None, (_file_at(file.path.parent / path) or _file_at(path) for path in _mentions(file).paths))
+    return filter(None, (file_at(file.path.parent / path) or file_at(path) for path in _mentions(file).paths))
 
 
 def _mentions(file: OwnFile) -> Mentions:

@@ -110,6 +110,7 @@ class RunDirectory:
     """
 
     def __init__(self, wanted: Path, recorded: Recorded, plan: Plan) -> None:
+        self.recorded = recorded
         with explained(wanted):
             self.path, self._before = _take(wanted, _stored(recorded))
         try:
@@ -118,6 +119,10 @@ class RunDirectory:
         except RunDirectoryError:
             shutil.rmtree(self.path, ignore_errors=True)  # nothing is in it
             raise
+
+    def update_test(self, recorded: Recorded) -> None:
+        self.recorded = recorded
+        self.write(TEST, _stored(recorded))
 
     def write(self, name: str, text: str) -> None:
         """Write a file of text. Half a surrogate pair is written as an escape."""

@@ -8,8 +8,10 @@ import hashlib
 import io
 import os
 import re
+import stat
 import sys
 import zipfile
+import zlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -21,7 +23,9 @@ import msgspec
 from splitbrain.errors import UsageError
 
 from ..definition.catalogue import is_simulated_compose_file
-from ..definition.own_files import OwnFile, hashes, included, is_in_project, named_paths, own_files
+from ..definition.included_paths import included_paths
+from ..definition.own_files import OwnFile, hashes, is_in_project, named_paths, own_files
+from ..definition.secret_files import is_likely_secret
 from ..definition.test import Test
 from .provenance import MANIFEST, commits_of
 
@@ -65,7 +69,7 @@ class Bundle:
         """Write the files into an empty folder, and return the working directory among them."""
         with zipfile.ZipFile(io.BytesIO(self.archive)) as archive:
             for entry in archive.infolist():
-                os.chmod(archive.extract(entry, folder), (entry.external_attr >> 16) & 0o755)
+                os.chmod(archive.extract(entry, folder), (entry.external_attr >> 16) & 0o777)
         working_directory = folder / self.manifest.working_directory
         working_directory.mkdir(parents=True, exist_ok=True)
         return working_directory
@@ -74,12 +78,14 @@ class Bundle:
 def bundle_of(tests: Sequence[Test], further: Iterable[OwnFile] = ()) -> Bundle:
     """Pack the project files that these tests use. Raises UsageError if they are too large or cannot be read."""
     for pattern in (pattern for test in tests for pattern in test.include.split(",")):
-        if pattern and not any(included(pattern)):
+        if pattern and not any(included_paths(pattern)):
             raise UsageError(f"--include {pattern}: no file matches: paths are relative to the working directory")
     used = {file for test in tests for file in own_files(test)}.union(further)
-    files = [file for file in used if is_in_project(file.path)]
+    requested = {path for test in tests for path in included_paths(test.include) if is_in_project(path)}
+    files = [file for file in used if file.path in requested or _is_bundled_by_default(file.path)]
+    folders = sorted(filter(Path.is_dir, requested))
     paths = sorted({Path(os.path.abspath(file.path)) for file in files})
-    top = Path(os.path.commonpath([Path.cwd(), *(path.parent for path in paths)]))
+    top = Path(os.path.commonpath([Path.cwd(), *(path.parent for path in (*paths, *folders))]))
     try:
         _require_within_limit(paths)
         contents = {path.relative_to(top).as_posix(): path.read_bytes() for path in paths}
@@ -95,10 +101,11 @@ def bundle_of(tests: Sequence[Test], further: Iterable[OwnFile] = ()) -> Bundle:
     )
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w") as archive:
-        for name, data in {MANIFEST: msgspec.json.encode(manifest), **contents}.items():
-            entry = zipfile.ZipInfo(name)  # It has a fixed date, so that equal files give an equal hash.
-            entry.external_attr = (0o100755 if os.access(top / name, os.X_OK) else 0o100644) << 16
-            archive.writestr(entry, data, zipfile.ZIP_DEFLATED, compresslevel=1)
+        _add(archive, MANIFEST, msgspec.json.encode(manifest), stat.S_IFREG | 0o644)
+        for folder in folders:  # The owner must be able to fill and remove the unpacked folder.
+            _add(archive, f"{folder.relative_to(top).as_posix()}/", b"", folder.stat().st_mode | stat.S_IRWXU)
+        for name, data in contents.items():
+            _add(archive, name, data, (top / name).stat().st_mode)
     return Bundle(buffer.getvalue())
 
 
@@ -107,8 +114,8 @@ def read_manifest(source: Path | io.BytesIO) -> Manifest:
     try:
         with zipfile.ZipFile(source) as archive:
             manifest = msgspec.json.decode(archive.read(MANIFEST), type=Manifest)
-    except (OSError, KeyError, zipfile.BadZipFile, msgspec.DecodeError) as error:
-        raise UsageError(f"{source}: not a readable bundle ({error}): download it again") from None
+    except (OSError, EOFError, KeyError, zlib.error, zipfile.BadZipFile, msgspec.DecodeError) as error:
+        raise UsageError(f"{source}: the bundle is damaged ({error}): download it again") from None
     if manifest.format > FORMAT:
         raise UsageError(f"{source}: the bundle has format {manifest.format}: upgrade Splitbrain")
     if os.path.isabs(manifest.working_directory) or ".." in Path(manifest.working_directory).parts:
@@ -130,6 +137,16 @@ def file_hash(path: str | Path) -> str | None:
             return hashlib.file_digest(file, "sha256").hexdigest()
     except OSError:
         return None
+
+
+def _is_bundled_by_default(path: Path) -> bool:
+    return is_in_project(path) and not is_likely_secret(path)
+
+
+def _add(archive: zipfile.ZipFile, name: str, data: bytes, mode: int) -> None:
+    entry = zipfile.ZipInfo(name)  # It has a fixed date, so that equal files give an equal hash.
+    entry.external_attr = mode << 16
+    archive.writestr(entry, data, zipfile.ZIP_DEFLATED, compresslevel=1)
 
 
 def _require_within_limit(paths: Sequence[Path]) -> None:

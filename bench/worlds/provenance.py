@@ -44,6 +44,8 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     paths: tuple[str, ...] = ()
     host: dict[str, str] = {}
     python_path: str = ""
+    inputs: dict[str, str] = {}
+    """The hashes of the other project files that simulated programs read, by path from the working directory."""
 
 
 def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:
@@ -97,7 +99,7 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
     for name, version in recorded.programs.items():
         if current.programs.get(name) != version:
             found.append(f"{name} is {version}, now {current.programs.get(name)}")
-    return (*changed_files(recorded.files, current.files), *found)
+    return (*changed_files(recorded.files, current.files), *changed_inputs(recorded), *found)
 
 
 def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
@@ -114,6 +116,13 @@ def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
             )
         found.append(f"{name} {before}, now {now}")
     return found
+
+
+def changed_inputs(recorded: Provenance) -> list[str]:
+    """Compare a run's inputs with the files on disk. The inputs of a future run are not known in advance."""
+    from ..definition.input_files import current_hashes  # A run that is not saved does not need it.
+
+    return changed_files(recorded.inputs, current_hashes(recorded.inputs))
 
 
 def changed_files(recorded: Mapping[str, str], current: Mapping[str, str]) -> list[str]:

@@ -28,6 +28,7 @@ from ...aiming.search_run import SearchRun
 from ...aiming.strategies import STRATEGIES
 from ...allowance import Allowance
 from ...definition.catalogue import reading_once
+from ...definition.input_files import input_hashes
 from ...definition.test import Test
 from ...driving.plan_kind import strategy_name
 from ...driving.replay_command import command, replay_command
@@ -198,6 +199,7 @@ class _Work:
     def _row(self, result: RunResult) -> Row:
         job, searched = self._job, self._searched
         row = _row(job, result, searched.sites if searched else sites_of(result))
+        row = replace(row, inputs=input_hashes(result.test, result.files_read) or msgspec.UNSET)
         if job.effort:
             row = replace(row, effort=searched.effort if searched else replace(job.effort, work=work_of(result)))
         return self._timed(row)

@@ -103,6 +103,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     """The `name`, `operation` and `time` of the `Failure`."""
     worker: str | msgspec.UnsetType = msgspec.UNSET
     """The name and address of the Dask worker that ran it."""
+    inputs: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
+    """As in `Provenance`. A line of `results.jsonl` has only the files that no earlier line has."""
     doubts: tuple[Doubt, ...] = ()
     ignored: tuple[str, ...] = ()
     reason_code: str = ""

@@ -161,6 +161,14 @@ def read_rows(directory: Path) -> Iterator[Row]:
     return _read(directory / ROWS, Row)
 
 
+def read_inputs(directory: Path) -> dict[str, str]:
+    """Return the hashes of the project files that the campaign's runs have read."""
+    inputs: dict[str, str] = {}
+    for row in read_rows(directory):
+        inputs |= row.inputs or {}
+    return inputs
+
+
 def read_repeats(directory: Path) -> Iterator[Repeat]:
     """The same for the repeats."""
     return _read(directory / REPEATS, Repeat)

@@ -154,7 +154,7 @@ class Agent:
                 return False
             with zipfile.ZipFile(file) as archive:
                 for entry in archive.infolist():
-                    os.chmod(archive.extract(entry, BUNDLE), (entry.external_attr >> 16) & 0o755)
+                    os.chmod(archive.extract(entry, BUNDLE), (entry.external_attr >> 16) & 0o777)
         with contextlib.suppress(OSError):  # Another agent may be removing them too.
             os.utime(cached)
             for old in sorted(glob.glob(os.path.join(bundle_cache(), "*.zip")), key=os.path.getmtime)[:-CACHED_BUNDLES]:

@@ -39,7 +39,7 @@ def upload_for(test: Test, tested: System) -> Upload:
     users = [source for package in packages for source in _sources(package)]
     ours = [*_sources(PACKAGE, "*.py"), *(source for part in PARTS for source in _sources(f"{PACKAGE}.{part}"))]
     buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False) as archive:
         for name, path in (*ours, *((name, path) for name, path in users if not is_in_project(path))):
             archive.write(path, name)
     # An absolute path or a bare name in --binary means a program on the host.

@@ -78,11 +78,23 @@ class TracerFiles:
 
     def packed(self, machines: Sequence[str], origin: int, causes: Sequence[str] = ()) -> bytes:
         """The file that a run keeps."""
-        paths = {_source_of(path) for path in os.fsdecode(self.paths).split("\0") if not path.startswith(_SIMULATED)}
-        paths = {path for path in paths if not path.endswith("/pyvenv.cfg")}  # it has its own path in it
-        files = {path: digest for path in sorted(paths) if path.isprintable() and (digest := _hash(path))}
+        files = {path: digest for path in self._opened() if (digest := _hash(path))}
         head = msgspec.json.encode(Head(machines=machines, origin=origin, files=files, causes=causes))
         return gzip.compress(head + b"\n" + self.entries, compresslevel=1, mtime=0)
+
+    def files_read(self, started_ns: int) -> tuple[str, ...]:
+        """Return the opened files that have not changed since the run started. The others are outputs, such as logs."""
+        files = []
+        for path in self._opened():
+            with suppress(OSError):
+                if os.stat(path).st_ctime_ns < started_ns:
+                    files.append(path)
+        return tuple(files)
+
+    def _opened(self) -> list[str]:
+        paths = {_source_of(path) for path in os.fsdecode(self.paths).split("\0") if not path.startswith(_SIMULATED)}
+        paths = {path for path in paths if not path.endswith("/pyvenv.cfg")}  # it has its own path in it
+        return sorted(filter(str.isprintable, paths))
 
 
 @dataclass(frozen=True)

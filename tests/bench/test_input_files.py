@@ -1,0 +1,159 @@
+"""Bundles and hashes cover the files that servers read, and leave out secrets."""
+
+import os
+import shutil
+import stat
+import sys
+
+import pytest
+from kv_project import splitbrain
+from msgspec.structs import replace
+from traced import needs_tracer
+
+from splitbrain import Outline, Plan, Test, UsageError
+from splitbrain.bench.cli.recorded_runs import in_bundle
+from splitbrain.bench.definition.input_files import current_hashes
+from splitbrain.bench.definition.own_files import file_at
+from splitbrain.bench.directories.directory import Recorded, RunDirectory
+from splitbrain.bench.directories.stored_bundles import find_bundle, store_bundle
+from splitbrain.bench.driving.preparation import provenance_of
+from splitbrain.bench.worlds.bundle import bundle_of
+
+ADAPTER = """
+from splitbrain import Lines, store
+
+client = Lines(write="SET {{key}} {{value}}", read="GET {{key}}", ok="OK", missing="NONE")
+system = store({command!r}, port=7000, servers=1, durable=False, client=client)
+"""
+NODE = {
+    "kv.py": ADAPTER.format(command="node server.js"),
+    "server.js": """
+require("fs").readFile(__dirname + "/.env", () => {});
+require("net").createServer(socket => {
+  socket.on("error", () => {});
+  socket.on("data", line => socket.write(require("./lib/table.js")(...String(line).trim().split(" ")) + "\\n"));
+}).listen(7000);
+""",
+    "lib/table.js": """
+const data = {};
+let writes = 0;
+module.exports = (verb, key, value) => {
+  if (verb == "GET") return data[key] ?? "NONE";
+  if (++writes < 20) data[key] = value;
+  return "OK";
+};
+""",
+}
+SHELL = {
+    "kv.py": ADAPTER.format(command="sh start.sh"),
+    "start.sh": f'cd "$(dirname "$0")" && exec {sys.executable} -S lib/server.py\n',
+    "lib/server.py": """
+import socketserver
+
+data, writes = {}, []
+
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        for line in self.rfile:
+            verb, key, *value = line.split()
+            writes.extend(value)
+            if value and (len(writes) < 20 or open("lib/late.conf").read() != "drop"):
+                data[key] = value[0]
+            self.wfile.write((b"OK" if value else data.get(key, b"NONE")) + b"\\n")
+
+socketserver.ThreadingTCPServer(("", 7000), Handler).serve_forever()
+""",
+    "lib/late.conf": "drop",
+}
+needs_node = pytest.mark.skipif(shutil.which("node") is None, reason="Node.js is not installed")
+
+
+def write(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    write(tmp_path / "project", {".env": "PASSWORD=1"})
+    monkeypatch.chdir(tmp_path / "project")
+    return tmp_path / "project"
+
+
+@pytest.mark.slow
+@needs_tracer
+@pytest.mark.parametrize(
+    ("files", "edited"), [pytest.param(NODE, "lib/table.js", marks=needs_node), (SHELL, "lib/late.conf")]
+)
+def test_a_file_that_only_the_server_names_is_bundled_and_hashed(project, tmp_path, files, edited):
+    write(project, files)
+    campaign = ("campaign", "kv.py", "--faults=none", "--operations=80", "--no-shrink", "--keep-bundle", "--seeds=1")
+    done = splitbrain(project, *campaign)
+    assert done.returncode == 1, done.stderr
+    assert "--include" not in done.stderr
+
+    (project / edited).write_text("changed")
+    for command in (("replay", "--exact"), (*campaign, "--resume")):
+        refused = splitbrain(project, *command)
+        assert refused.returncode == 254
+        assert f"{edited} has changed" in refused.stderr
+
+    shutil.copytree(project / "runs", tmp_path / "download" / "runs")
+    replayed = splitbrain(tmp_path / "download", "replay", "--bundle")
+    assert replayed.returncode == 1, replayed.stderr
+    unpacked = tmp_path / "download" / "runs" / "bundles"
+    assert [path.read_text() for path in unpacked.glob(f"*/{edited}")] == [files[edited]]
+    assert not list(unpacked.rglob(".env"))
+
+
+def test_an_included_folder_keeps_its_modes_links_and_empty_folders(project, tmp_path):
+    write(project, {"conf/cluster.key": "key", "conf/.env": "", "common/a.conf": "a"})
+    (project / "conf/cluster.key").chmod(0o600)
+    (project / "conf/empty").mkdir(0o700)
+    (project / "conf/linked").symlink_to("../common")
+    (project / "conf/cycle").symlink_to(".")
+
+    conf = bundle_of([Test("raft", seed=1, include="conf")]).unpack(tmp_path / "unpacked") / "conf"
+    assert sorted(os.listdir(conf)) == ["cluster.key", "empty", "linked"]
+    assert (conf / "linked/a.conf").read_text() == "a"
+    assert [stat.S_IMODE((conf / name).stat().st_mode) for name in ("cluster.key", "empty")] == [0o600, 0o700]
+
+
+@pytest.mark.parametrize("pattern", [".", "*", "**/*"])
+def test_including_everything_skips_secrets_and_generated_folders(project, pattern):
+    skipped = [".git/config", "runs/a.html", "out/night/campaign.json", "env/pyvenv.cfg", "id_rsa", "db_password.txt"]
+    write(project, dict.fromkeys([*skipped, "kv.conf", "token.js"], "") | {"tls.pem": "-----BEGIN PRIVATE KEY-----"})
+    assert set(bundle_of([Test("raft", seed=1, include=pattern)]).manifest.files) == {"kv.conf", "token.js"}
+
+
+def test_a_secret_is_bundled_only_on_request(project):
+    assert not bundle_of([Test("raft", seed=1)], [file_at(".env")]).manifest.files
+    assert set(bundle_of([Test("raft", seed=1, include=".env")]).manifest.files) == {".env"}
+
+
+def stored_run(project):
+    test = Test("raft", seed=1, include="named")
+    provenance = replace(provenance_of(test), inputs=current_hashes({"read": ""}))
+    run = RunDirectory(project / "runs/night/run", Recorded(test=test, provenance=provenance), Plan((), Outline(0)))
+    run.journal.close()
+    bundle = bundle_of([test], [file_at("read")])
+    store_bundle(project / "runs", bundle)
+    return run.path, bundle.digest
+
+
+@pytest.mark.parametrize("edited", ["named", "read"])
+def test_each_run_finds_the_bundle_with_its_own_files(project, edited):
+    write(project, {"named": "1", "read": "1"})
+    first = stored_run(project)
+    write(project, {edited: "2"})
+    for run, digest in (first, stored_run(project)):
+        assert find_bundle(run).stem == digest
+
+
+def test_a_truncated_bundle_is_reported_as_damaged(project):
+    write(project, {"named": "1", "read": "1"})
+    run, _ = stored_run(project)
+    os.truncate(find_bundle(run), 100)
+    with pytest.raises(UsageError, match="damaged"), in_bundle(run):
+        pass
