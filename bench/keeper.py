@@ -212,7 +212,7 @@ class Keeper:
             self._complete_journal(played.history)
             if files_read := world.trace.files_read():
                 self._write(lambda place: place.update_test(with_inputs(place.recorded, files_read)))
-            if world.spans:  # the journal has the times of the bench, and the verdict is about those of the clients
+            if world.spans or played.is_revised:  # The checked history has other times or outcomes than the journal.
                 self._write(lambda place: place.write(HISTORY, jsonl.write(played.history).decode()))
             compressed = world.trace.compressed
             run = JudgedRun(record, played.history, judged.verdicts, servers, trace)

@@ -6,6 +6,7 @@ from typing import Literal, NamedTuple
 import msgspec
 
 from splitbrain.nemesis.fault import Effect
+from splitbrain.systems.stores.exchange import Exchange
 
 from . import legacy
 from .assertions import Assertion
@@ -15,7 +16,15 @@ from .story import Story
 from .tested import Tested
 
 Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]
-Doubt = Literal["risky-move", "control-pending", "partial-workload", "overloaded", "unchecked", "lost-assertions"]
+Doubt = Literal[
+    "risky-move",
+    "control-pending",
+    "partial-workload",
+    "overloaded",
+    "unchecked",
+    "lost-assertions",
+    "unclear-response",
+]
 """A state that qualifies the grade of a run. docs/reference/results.md describes each."""
 
 EXACT_REPLAY = "replays it exactly"
@@ -152,6 +161,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """0 in runs that releases up to 0.7 stored."""
     reason_code: str = ""
     """Why the run tested too little, such as `no-write`. docs/reference/results.md lists the codes."""
+    responses: tuple[Exchange, ...] = ()
+    """For a declared store, the raw responses of the counterexample, or the response whose meaning is unclear."""
     caveats: tuple[Caveat, ...] = ()
     """The limits of a pass. Releases up to 0.8 stored them only within `sentence`."""
 

@@ -23,6 +23,7 @@ from ..judging.live_check import Watch
 from ..judging.measurement import Measurement
 from ..judging.objections import Objection, objection_to
 from ..judging.played import Played
+from ..judging.responses.record import with_responses
 from ..judging.stages import Verdicts
 from ..judging.unserved_majority import unserved_majority
 from .replay_command import again, command, facts
@@ -69,7 +70,7 @@ def record_of(
         limits = (caveat.text for caveat in caveats or played.world.caveats)
         sentence = "; ".join(filter(None, (sentence, *limits, played.world.remark)))
     names = client_names(played.history.operations) if grade != "valid" else {}
-    return RunRecord(
+    record = RunRecord(
         grade=grade,
         sentence=sentence,
         facts=(*facts(test, servers), *played.world.facts),
@@ -99,6 +100,7 @@ def record_of(
         reason_code=reason_code,
         caveats=caveats,
     )
+    return with_responses(record, played, judged.verdicts)
 
 
 def with_place(record: RunRecord, blamed: int) -> RunRecord:

@@ -10,22 +10,27 @@ import re
 from collections.abc import Callable, Sequence
 from collections.abc import Generator as Coroutine
 from dataclasses import replace
-from itertools import chain, count
+from http import HTTPStatus
+from itertools import chain, count, cycle
 from typing import Final, TypeAlias
 
 from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.data_types.durability import SETTLE
 from splitbrain.checkers.gate import malformed_answer
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
+from splitbrain.reports.responses import response_lines
 from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
 from splitbrain.systems.database import READS, Database
 from splitbrain.systems.stores.adapter import StoreAdapter
+from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.system import System
 
 from ..definition.catalogue import TESTS, is_users
 from ..definition.generators import DONE, Context, Done, Generator, Request, Step, Update, Wait
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
+from ..judging.responses.confirmation import values_in, written_by
 from ..judging.writes import WRITES
 
 FIRST_SUCCESS: Final = 30 * SECOND
@@ -41,8 +46,20 @@ DECLARE_RESPONSES: Final = (
     "Check the requests and the servers' logs. Declare an unrecognized response in the client as `ok` (a write "
     "succeeded), `value` (where a read's value is), `missing` (no such key) or `not_leader` (a definite rejection)."
     "\n  If a response is incomplete or late, raise --timeout, or pass `keep_alive=False` (a server takes one "
-    "connection at a time), `until` (how a line ends) or `writes_to` (replicas ignore writes)"
+    "connection at a time), `until` (how a line ends) or `writes_to` (replicas ignore writes)."
+    "\n  TLS, a login such as Redis AUTH, and several commands per request need your own client class"
 )
+ACCEPTED_ADVICE: Final = "HTTP 202 does not promise that the write was applied. If your store does, pass ok=202."
+READ_BACK_ADVICE: Final = (
+    "Check that the read request fetches the key that the write request stores, and that `ok`, `value` and `missing` "
+    "match only their own responses. If the declaration is right, the store drops or corrupts all writes"
+)
+OVERLAP_ADVICE: Final = (
+    "The read's response matches both `missing` and `value`. Pass a `missing` that matches only a miss, such as an "
+    'anchored expression: re.compile("^END")'
+)
+MISSING_KEY_READS: Final = 6
+"""The number of extra reads that show the usual response for a missing key, if `missing` matches only a part of it."""
 MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
 """A refusal is a right answer to these probes: the queue may be empty, and the tag does not match."""
 
@@ -69,10 +86,18 @@ class WarmUp:
         raise NotImplementedError
 
 
-def warm_up(test: Test, system: System, workload: Workload, calls: Calls, promised: int | None) -> WarmUp | None:
+def warm_up(
+    test: Test,
+    system: System,
+    workload: Workload,
+    calls: Calls,
+    promised: int | None,
+    exchanges: Sequence[Exchange] = (),
+) -> WarmUp | None:
     """The warm-up of a run; None unless the system is a database and the bench draws the requests.
 
     `promised` is the time within which the system serves each client (nanoseconds), if it promises that.
+    `exchanges` is the growing list of a declared store's raw responses.
     """
     if system.database is None or test.requests or workload.script or not calls.warms_up:
         return None
@@ -85,8 +110,10 @@ def warm_up(test: Test, system: System, workload: Workload, calls: Calls, promis
         return FirstSuccess(calls.faults, test.timeout, patience, system.fault_model.application)
     if not calls.probes:
         return None
-    kind = StoreWarmUp if isinstance(system.database, StoreAdapter) else EachKind
-    return kind(test, workload, calls.probes, promised, patience, stated or OTHER_KINDS)
+    per_kind = stated or OTHER_KINDS
+    if isinstance(system.database, StoreAdapter):
+        return StoreWarmUp(test, workload, calls.probes, promised, patience, per_kind, exchanges)
+    return EachKind(test, workload, calls.probes, promised, patience, per_kind)
 
 
 class FirstSuccess(WarmUp):
@@ -285,7 +312,22 @@ class StoreWarmUp(EachKind):
     would pass for a failed read.
 
     After a failure, each client sends each kind of request, so that one attempt shows all responses to be declared.
+    Otherwise it proves the declaration by reading back a written value.
     """
+
+    def __init__(
+        self,
+        test: Test,
+        workload: Workload,
+        probes: Sequence[Draw],
+        promised: int | None,
+        patience: int,
+        per_kind: int,
+        exchanges: Sequence[Exchange],
+    ) -> None:
+        super().__init__(test, workload, probes, promised, patience, per_kind)
+        self._test = test
+        self._exchanges = exchanges
 
     def _pause(self, now: int) -> int:
         """Backs off, so that a wrong declaration costs a few hundred requests instead of thousands."""
@@ -296,8 +338,62 @@ class StoreWarmUp(EachKind):
         read = next((request for draw in self._probes if (request := draw()).f in READS), None)
         results = (each for each in self._events if isinstance(each, Completion) and each.outcome == "ok")
         works = not self.problem and not any(map(_problem_with, results))
-        if read is None or (works and (yield from self._reads_missing_key(read))):
+        if read is None:
             return
+        if not (works and (yield from self._reads_missing_key(read))):
+            yield from self._list_errors(read)
+        if not self.problem and self._test.rules.confirms_responses:
+            yield from self._confirm_missing_key(read)
+            yield from self._read_back(read)
+
+    def _confirm_missing_key(self, read: Request) -> Script:
+        assert self._written is not None
+        if any(each.meaning == "missing" and each.certainty == "guess" for each in self._exchanges):
+            for _ in range(MISSING_KEY_READS):
+                yield replace(read, key=self._unwritten_key(), thread=self._written.thread)
+
+    def _read_back(self, read: Request) -> Script:
+        """Write and read at growing intervals, until a read returns a written value.
+
+        Each round has a new write, because the store may drop some. It also reads the previous round's key, because a
+        write may take a while to become visible.
+        """
+        assert self._written is not None
+        threads = cycle(thread for thread in range(self._test.clients) if thread not in self._unserved)
+        started, patience = self._events[-1].time, max(SETTLE, self._patience)
+        first_key = previous_key = self._written.op.key
+        while not self._has_read_back():
+            write = replace(self._write(), thread=next(threads))
+            waited = self._events[-1].time - started
+            self._again = self._events[-1].time + waited // 2 + PAUSE
+            written = yield write
+            for key in (first_key, previous_key, write.key):
+                last_read = yield replace(read, key=key, thread=write.thread)
+            previous_key = write.key
+            if last_read.time - started >= patience and not self._has_read_back():
+                self.problem = self._not_read_back(write, written, last_read, patience)
+                return
+
+    def _has_read_back(self) -> bool:
+        operations = History.from_events(self._events).operations
+        written = {(each.key, value) for each in operations for value in written_by(each)}
+        return any((each.key, value) in written for each in operations for value in values_in(each.output))
+
+    def _not_read_back(self, write: Request, written: Completion, read: Completion, patience: int) -> str:
+        exchanges = [each for each in self._exchanges if each.operation in (written.operation, read.operation)]
+        calls = (
+            f"{write.f} {write.key} {write.input!r}: {written.error or 'ok'}",
+            f"read {write.key}: {read.error or repr(read.output)}",
+        )
+        has_overlap = any(each.meaning == "missing" and each.value for each in exchanges)
+        lines = (
+            f"before any fault, no written value could be read back within {patience / SECOND:g} s",
+            *(response_lines(exchanges) if len(exchanges) > 1 else calls),
+            OVERLAP_ADVICE if has_overlap else READ_BACK_ADVICE,
+        )
+        return "\n  ".join(lines)
+
+    def _list_errors(self, read: Request) -> Script:
         errors: dict[str, str] = {}
         threads = {update.thread for update in self._failures.values()} | {0}
         for thread in sorted(threads | {self._written.thread} if self._written else threads):
@@ -307,7 +403,9 @@ class StoreWarmUp(EachKind):
                     line = f"{label}: {problem}"
                     errors.setdefault(_gist(line, request), line)
         if errors:
-            lines = "before any fault, these requests failed:", *errors.values(), DECLARE_RESPONSES
+            has_202 = any(each.status == HTTPStatus.ACCEPTED and each.meaning == "unknown" for each in self._exchanges)
+            advice = (ACCEPTED_ADVICE, DECLARE_RESPONSES) if has_202 else (DECLARE_RESPONSES,)
+            lines = "before any fault, these requests failed:", *errors.values(), *advice
             self.problem = "\n  ".join(lines)
 
     def _reads_missing_key(self, read: Request) -> Coroutine[Request, Completion, bool]:

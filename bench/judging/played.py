@@ -9,6 +9,7 @@ from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect, Fault, Unit
 from splitbrain.reports.record import Crash, Finding, Liveness
 from splitbrain.reports.scenes import Change
+from splitbrain.systems.stores.exchange import Exchange
 
 from ..worlds.world import WorldRecord
 
@@ -46,6 +47,17 @@ class Summary:
     """The ends of the scenes of a walk."""
     ignored: tuple[str, ...] = ()
     """The reasons why failures of test programs do not count."""
+    exchanges: Sequence[Exchange] = ()
+    """The raw requests and responses of a declared store."""
+
+
+@dataclass(frozen=True)
+class ResponseQuestion:
+    """A response of a declared store that keeps the run from passing. `code` is stored as `RunRecord.reason_code`."""
+
+    code: str
+    sentence: str
+    exchange: Exchange
 
 
 @dataclass(frozen=True)
@@ -58,6 +70,9 @@ class Played:
     world: WorldRecord
     interrupted: str = ""
     is_overloaded: bool = False
+    question: ResponseQuestion | None = None
+    is_revised: bool = False
+    """Whether `history` has unknown outcomes where the journal has guessed ones (responses/review.py)."""
 
     @property
     def effects(self) -> tuple[Effect, ...]:

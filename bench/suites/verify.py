@@ -97,6 +97,8 @@ def verify(
 
 def _passes(result: RunResult) -> bool:
     """Chosen requests are not expected to test much, and may be too few for a checker."""
+    if "unclear-response" in result.record.doubts:
+        return False
     if result.grade == "inert" and result.plan.stalls and lost_sites(result):
         return True  # Its variants decide.
     return result.grade == "valid" or (bool(result.test.requests) and result.grade in (*EMPTY, "unknown"))
@@ -109,7 +111,8 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
     for result in chain(moved, map(_run_variant, variants(passed.test)) if kept_for else ()):
         failure = failure_of(result)
         is_wrong = failure is not None and (failure.key == kept_for or not may_lack_requests(result))
-        if is_wrong or result.grade == "interrupted" or "risky-move" in result.record.doubts:
+        may_be_wrong = "risky-move" in result.record.doubts or "unclear-response" in result.record.doubts
+        if is_wrong or may_be_wrong or result.grade == "interrupted":
             return result
         if failure is not None:
             _note(f"{EXCUSED}a variant omits some of the workload's requests, which may explain this: {failure.cause}")

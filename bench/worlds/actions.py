@@ -14,6 +14,7 @@ from splitbrain.nemesis.aiming.packet_count import PacketCount
 from splitbrain.nemesis.aiming.staller import Staller
 from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.reports.origin import Origin
+from splitbrain.systems.stores.exchange import Exchange
 
 
 class Invoke(Struct, frozen=True):
@@ -77,6 +78,7 @@ class Completed(Struct, frozen=True):
     outcome: Outcome
     output: Value = None
     error: str | None = None
+    exchanges: tuple[Exchange, ...] = ()
 
 
 class Injected(Struct, frozen=True):

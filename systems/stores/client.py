@@ -8,6 +8,7 @@ from splitbrain.histories.operation import Value
 
 from ..database import Refused, Site, Unreachable
 from .channels import Channel, Rejected
+from .exchange import Exchange
 from .protocol import Arguments, Kind, Result
 from .values import from_store, to_store
 
@@ -28,6 +29,8 @@ class StoreClient:
         primaries: Sequence[str] = (),
     ) -> None:
         self.answered_by = site.name
+        self.store_exchanges: list[Exchange] = []
+        """The requests and responses of the last operation."""
         self._site = site
         self._fallbacks = fallbacks
         self._primaries = primaries
@@ -39,6 +42,7 @@ class StoreClient:
     def invoke(self, op: Invocation) -> Value:
         self._id = self._id or op.operation + 1
         self._sequence += 1
+        self.store_exchanges = []
         arguments = Arguments(str(op.key), id=op.operation + 1, client=self._id, sequence=self._sequence)
         match "write" if op.f == "put" else op.f, op.input:
             case "read", _:
@@ -72,7 +76,7 @@ class StoreClient:
             tried.add(name)
             self.answered_by = name
             try:
-                return self._channel(name).call(kind, arguments)
+                return self._send(self._channel(name), kind, arguments)
             except Unreachable:
                 if not rejections:
                     raise
@@ -86,6 +90,13 @@ class StoreClient:
     def close(self) -> None:
         for channel in self._channels.values():
             channel.close()
+
+    def _send(self, channel: Channel, kind: Kind, arguments: Arguments) -> Result:
+        try:
+            return channel.call(kind, arguments)
+        finally:
+            if channel.exchange is not None:
+                self.store_exchanges.append(channel.exchange)
 
     def _create(self, arguments: Arguments) -> Result:
         """A compare-and-set that expects a missing key. Without a request for that, a read can show that it fails."""

@@ -3,13 +3,14 @@
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from http import HTTPStatus
 from typing import Final
 
 import h11
 
 from splitbrain.errors import UsageError
 
-from .protocol import Codec, TcpProtocol
+from .protocol import Codec, Kind, TcpProtocol
 from .responses import Pattern, Response, text_of
 
 _REQUEST: Final = re.compile(r"([A-Z]+) +(/\S*)\s*(.*)", re.DOTALL)
@@ -37,6 +38,16 @@ class Http(TcpProtocol):
         if response.status in (307, 308) or (response.status in (301, 302) and names_other_server()):
             return True
         return super().is_rejection(response, names_other_server)
+
+    def is_plain_acknowledgement(self, response: Response) -> bool:
+        is_explicit = response.status in (HTTPStatus.CREATED, HTTPStatus.NO_CONTENT)
+        return is_explicit or super().is_plain_acknowledgement(response)
+
+    def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
+        """After 202 Accepted, the write may be carried out later, or never (RFC 9110, section 15.3.3)."""
+        if response.status == HTTPStatus.ACCEPTED and self.ok is None and kind != "join":
+            return False
+        return super()._is_acknowledged(kind, response)
 
 
 class _HttpCodec:

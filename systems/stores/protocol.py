@@ -8,7 +8,8 @@ from typing import ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
 
 from splitbrain.errors import UsageError
 
-from .responses import Extractor, Pattern, Response, extract, is_pattern, matches
+from .exchange import Meaning
+from .responses import Extractor, Pattern, Response, affirming, extract, failure_words, is_pattern, matches, matching
 from .values import STORED
 
 Kind: TypeAlias = Literal["read", "write", "append", "cas", "create", "status", "join"]
@@ -16,12 +17,8 @@ Result: TypeAlias = str | bool | None
 """A read returns the value, or None for a missing key. Other requests return whether they succeeded."""
 
 KINDS: Final[tuple[Kind, ...]] = ("read", "write", "append", "cas", "create", "status", "join")
-_NO_ERROR: Final = re.compile(r'"\w*(err|wrong)\w*":\s*(null|false|0|""|"ok"|\[\])', re.IGNORECASE)
-_FAILURE: Final = re.compile(
-    r"\b(err|no\b|not|cannot|unable|invalid|unknown|unavailable)"
-    r"|error|fail|false|wrong|time.{0,2}out|redirect|retry|reject|refused|abort",
-    re.IGNORECASE,
-)
+_MESSAGE: Final = re.compile(r"(?!(nil|null|none|undefined|empty)$)[-0-9 ]*[a-z]{2}[ -~]*", re.IGNORECASE)
+"""A line of words, other than the usual spellings of null."""
 
 
 class Arguments(NamedTuple):
@@ -72,13 +69,14 @@ class StoreProtocol:
     missing: Pattern = ()
     not_leader: Pattern = ()
     mismatch: Pattern = ()
+    unknown: Pattern = ()
     leader: Pattern = ()
 
     has_status_codes: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
         name = type(self).__name__
-        for field in ("ok", "missing", "not_leader", "mismatch", "leader"):
+        for field in ("ok", "missing", "not_leader", "mismatch", "unknown", "leader"):
             given = getattr(self, field)
             if not is_pattern(given) and (field, given) != ("ok", None):
                 raise UsageError(f"{name}(): {field} is {given!r:.80}: pass a status, a phrase, a function or a tuple")
@@ -101,36 +99,87 @@ class StoreProtocol:
 
     def is_rejection(self, response: Response, names_other_server: Callable[[], object]) -> bool:
         """Whether the request has certainly had no effect, so that another server may get it."""
-        return matches(self.not_leader, response)
+        return self._matches_outside_value(self.not_leader, response)
+
+    def interpret(self, kind: Kind, response: Response, names_other_server: Callable[[], object]) -> Meaning:
+        """Return the meaning of the response to any request but `status`."""
+        # An empty response can be both a failed read and a successful write. For writes, `ok` decides.
+        if any(kind == "read" or pattern != "" for pattern in matching(self.unknown, response)):
+            return "unknown"
+        return "not_leader" if self.is_rejection(response, names_other_server) else self._meaning(kind, response)
 
     def result(self, kind: Kind, response: Response) -> Result:
-        """The meaning of a response that is no rejection. Raises UnrecognizedError."""
+        """The result in a response that is no rejection. Raises UnrecognizedError."""
         if kind == "status":
             return matches(self.leader, response)
-        if kind == "read":
-            if matches(self.missing, response):
+        match self._meaning(kind, response):
+            case "value":
+                return self.value_in(response)
+            case "missing":
                 return None
-            if not response.is_error and (value := self._value_in(response)):
-                return value
-        elif kind in ("cas", "create") and matches(self.mismatch, response):
-            return False
-        elif not response.is_error and self._is_acknowledged(kind, response):
-            return True
+            case "ok":
+                return True
+            case "mismatch":
+                return False
         raise UnrecognizedError
 
-    def _value_in(self, response: Response) -> str:
-        """Without `value`, only its form tells a value from an error message."""
+    def value_in(self, response: Response) -> str:
+        """Return the value in the response to a read, or "". Without `value`, it must look like a written value."""
+        if response.is_error:
+            return ""
         if self.value is not None:
             return extract(self.value, response)
         text = response.text.strip('"')
         return text if STORED.fullmatch(text) else ""
 
+    def is_plain_acknowledgement(self, response: Response) -> bool:
+        """Whether a successful response to a write has only one possible meaning, even without `ok`."""
+        return response.text.strip('"').lower() in ("ok", "true")
+
+    def _meaning(self, kind: Kind, response: Response) -> Meaning:
+        if kind == "read":
+            return self._meaning_of_read(response)
+        if kind in ("cas", "create") and matches(self.mismatch, response):
+            return "mismatch"
+        return "ok" if not response.is_error and self._is_acknowledged(kind, response) else "unknown"
+
+    def _meaning_of_read(self, response: Response) -> Meaning:
+        if self._matches_outside_value(self.missing, response):
+            return "missing"
+        if response.is_error:
+            return "unknown"
+        value = self.value_in(response)
+        if STORED.fullmatch(value):
+            return "value"
+        if self._is_other_message(response):
+            return "unknown"
+        is_error_message = failure_words(value) and _MESSAGE.fullmatch(value)  # as in `ERR value unavailable`
+        return "value" if value and not is_error_message else "unrecognized"
+
+    def _is_other_message(self, response: Response) -> bool:
+        """Without a status, only the `value` phrase marks a successful read: `VALUE {value}` rules out `BUSY`."""
+        if response.status is not None or not isinstance(self.value, str) or "{value}" not in self.value:
+            return False
+        prefix = self.value.partition("{")[0].strip()
+        return prefix.lower() not in response.text.lower() and bool(_MESSAGE.fullmatch(response.text))
+
+    def _matches_outside_value(self, pattern: Pattern, response: Response) -> bool:
+        """A phrase never matches stored data: with `missing="404"`, the response `VALUE 404` is still a value."""
+        patterns = matching(pattern, response)
+        if not patterns:
+            return False
+        value = self.value_in(response)
+        if value == "0" or (value.isdigit() and response.text.startswith(value)):
+            return True  # a default, or a code as in `404 not found`
+        stored_values = value.split("_") if STORED.fullmatch(value) else []
+        return any(each not in stored_values for each in patterns)
+
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """Many servers report failures as `200 {"success": false}`. In doubt the outcome is unknown, which is safe."""
-        if self.ok is not None and matches(self.ok, response):
+        if self.ok is not None and affirming(self.ok, response):
             return True
         uses_default = self.ok is None or (kind == "join" and self.has_status_codes)
-        return uses_default and not _FAILURE.search(_NO_ERROR.sub("", response.text))
+        return uses_default and not failure_words(response.text)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -34,6 +34,11 @@ class Redis(TcpProtocol):
             return True
         return super().is_rejection(response, names_other_server)
 
+    def is_plain_acknowledgement(self, response: Response) -> bool:
+        """Commands such as APPEND return a length or a count."""
+        is_positive_count = response.text.isdigit() and response.text != "0"
+        return is_positive_count or super().is_plain_acknowledgement(response)
+
     def _is_acknowledged(self, kind: Kind, response: Response) -> bool:
         """Redis returns null for a write whose condition failed."""
         return super()._is_acknowledged(kind, response) and (self.ok is not None or response.text != NIL)

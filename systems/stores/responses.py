@@ -10,6 +10,14 @@ from typing import Any, Final, TypeAlias
 LONGEST_QUOTE: Final = 160
 _WRONG_SHAPE: Final = (LookupError, ValueError, TypeError)
 """What a function such as `lambda r: r.json()["value"]` raises for a response of another kind."""
+_NO_ERROR: Final = re.compile(r'"\w*(err|wrong)\w*":\s*(null|false|0|""|"ok"|\[\])', re.IGNORECASE)
+_FAILURE: Final = re.compile(
+    r"\b(err|no\b|not|cannot|unable|invalid|unknown|unavailable)"
+    r"|error|fail|false|wrong|time.{0,2}out|redirect|retry|reject|refused|abort",
+    re.IGNORECASE,
+)
+_NEGATION_BEFORE: Final = re.compile(r"(?<![^\W_])not[ _-]$", re.IGNORECASE)
+_NEGATION_AFTER: Final = re.compile(r'"?\s*[:=]\s*false\b|":\s*0\s*[,}]', re.IGNORECASE)
 
 
 @dataclass(frozen=True)
@@ -56,7 +64,7 @@ def matches(pattern: Pattern, response: Response) -> bool:
     if pattern == "":
         return not response.text and not response.is_error
     if isinstance(pattern, str):
-        pattern = _phrase(pattern)
+        pattern = phrase_expression(pattern)
     if isinstance(pattern, re.Pattern):
         return bool(pattern.search(response.text))
     try:
@@ -65,10 +73,48 @@ def matches(pattern: Pattern, response: Response) -> bool:
         return False
 
 
+def matching(pattern: Pattern, response: Response) -> list[Pattern]:
+    """Return the alternatives of the pattern that match."""
+    if isinstance(pattern, tuple | list):
+        return [found for each in pattern for found in matching(each, response)]
+    return [pattern] if matches(pattern, response) else []
+
+
+def affirming(pattern: Pattern, response: Response) -> list[Pattern]:
+    """Like `matching`, without negated phrases: `NOT_STORED` is not "stored", nor `{"success": false}` "success"."""
+
+    def is_negated(each: Pattern) -> bool:
+        if not isinstance(each, str) or not each:
+            return False
+        return all(map(_is_negated, phrase_expression(each).finditer(response.text)))
+
+    return [each for each in matching(pattern, response) if not is_negated(each)]
+
+
+def is_whole_response(phrase: str, response: Response) -> bool:
+    """Whether the response consists of the phrase, apart from surrounding quotes and a final period."""
+    if not phrase:
+        return not response.text
+    return any(map(phrase_expression(phrase).fullmatch, (response.text, response.text.strip('".'))))
+
+
+def failure_words(text: str) -> set[str]:
+    """Return the words that suggest an error message.
+
+    Such a word can make an outcome unknown. Its absence proves nothing (see certainty.py), so do not extend the list.
+    """
+    return {found[0].lower() for found in _FAILURE.finditer(_NO_ERROR.sub("", text))}
+
+
+def is_readable(text: str) -> bool:
+    """Whether the text is free of null bytes and invalid UTF-8, which damaged files tend to contain."""
+    return "\0" not in text and "\N{REPLACEMENT CHARACTER}" not in text
+
+
 def extract(extractor: Extractor, response: Response) -> str:
     """The value in a response, by a phrase such as `VALUE {value}` or a JSON path such as `kvs.0.value`; "" if none."""
     if isinstance(extractor, str) and "{value}" in extractor:
-        extractor = _phrase(extractor)
+        extractor = phrase_expression(extractor)
     if isinstance(extractor, re.Pattern):
         found = extractor.search(response.text)
         return found[found.lastindex or 0] if found else ""
@@ -89,14 +135,8 @@ def quoted(text: str) -> str:
     return repr(text if len(text) <= LONGEST_QUOTE else f"{text[:LONGEST_QUOTE]}…")
 
 
-def _at_path(document: Any, path: str) -> object:
-    for step in path.split("."):
-        document = document[int(step) if isinstance(document, list) else step]
-    return document
-
-
 @lru_cache(256)
-def _phrase(phrase: str) -> re.Pattern[str]:
+def phrase_expression(phrase: str) -> re.Pattern[str]:
     """Matches whole words in any case, so `OK 1` is not found in `OK 12`. Spaces after `:` and `,` do not matter."""
     expression = re.sub(r"([:,])(\\ )*", r"\1\\s*", re.escape(phrase))
     expression = expression.replace(r"\{key\}", r"\w+")
@@ -104,3 +144,14 @@ def _phrase(phrase: str) -> re.Pattern[str]:
     start = r"(?<![^\W_])" if phrase[0].isalnum() else ""
     end = r"(?![^\W_])" if phrase[-1].isalnum() else ""
     return re.compile(start + expression + end, re.IGNORECASE)
+
+
+def _is_negated(phrase: re.Match[str]) -> bool:
+    text = phrase.string
+    return bool(_NEGATION_BEFORE.search(text, 0, phrase.start()) or _NEGATION_AFTER.match(text, phrase.end()))
+
+
+def _at_path(document: Any, path: str) -> object:
+    for step in path.split("."):
+        document = document[int(step) if isinstance(document, list) else step]
+    return document

@@ -148,7 +148,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def is_doubted(self) -> bool:
         """Whether it has seen a failure that may be no bug. Even one such run keeps a campaign from passing."""
-        return "risky-move" in self.doubts
+        return "risky-move" in self.doubts or "unclear-response" in self.doubts
 
     @property
     def cost(self) -> tuple[bool, int, int, int]:

@@ -132,10 +132,10 @@ class Client:
             self._server = answer.server
             self._recorder.sent(self._open, self._server)
         elif self._open is not None:
-            outcome, output, error, self._server, span = answer
+            outcome, output, error, self._server, span, exchanges = answer
             self._recorder.sent(self._open, self._server)
             self._recorder.timed(self._open, *span)
-            self._mailbox.add(Completed(self._open, outcome, output, error))
+            self._mailbox.add(Completed(self._open, outcome, output, error, exchanges))
             self._open = None
 
     def _explained(self, error: BaseException) -> BaseException:

@@ -13,6 +13,7 @@ from splitbrain.histories.operation import Outcome, Value
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Connection, Database, Dial, Refused, Site, Unknown, Unreachable, end, outcome_of
 from splitbrain.systems.large_values import small_value, with_large_values
+from splitbrain.systems.stores.exchange import Exchange
 
 from ...file_limit import out_of_files
 
@@ -52,6 +53,8 @@ class Session:
         self.site: Site | None = None
         self.server = ""
         self.span = (0, 0)
+        self.exchanges: tuple[Exchange, ...] = ()
+        """The raw requests and responses of the last operation, if the client is that of a declared store."""
         self.is_busy = False
         """Whether it is carrying out an operation."""
         self._connector = connector
@@ -66,6 +69,7 @@ class Session:
     def carry_out(self, op: Invocation) -> Result:
         """Raises the errors of the adapter that mean no outcome."""
         self.is_busy = True
+        self.exchanges = ()
         try:
             return self._carry_out(op)
         finally:
@@ -125,9 +129,12 @@ class Session:
 
     def _invoke(self, connection: Connection, op: Invocation) -> Value:
         assert self.site is not None
-        if self.site.has_large_values:
-            return small_value(connection.invoke(with_large_values(op)))
-        return connection.invoke(op)
+        try:
+            if self.site.has_large_values:
+                return small_value(connection.invoke(with_large_values(op)))
+            return connection.invoke(op)
+        finally:
+            self.exchanges = tuple(getattr(connection, "store_exchanges", ()))
 
     def _connect(self) -> Connection:
         assert self.site is not None

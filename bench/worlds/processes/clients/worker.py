@@ -28,6 +28,7 @@ from splitbrain.histories.operation import Outcome, Value
 from splitbrain.support.loading import resolve
 from splitbrain.systems import database as databases
 from splitbrain.systems.database import Database, Site
+from splitbrain.systems.stores.exchange import Exchange
 
 from ..networks.namespaces import enter
 from ..workspace import die_with
@@ -63,8 +64,8 @@ Order: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
 
 Orders and answers are plain tuples, because pickle takes longer for a class than for all their values.
 """
-Answer: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int]]
-"""The outcome, the output and the error of an operation, and its server and span (`Session`)."""
+Answer: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int], tuple[Exchange, ...]]
+"""The outcome, the output and the error of an operation, and its server, span and exchanges (`Session`)."""
 
 
 class Call(NamedTuple):
@@ -193,7 +194,7 @@ def answer_to(order: Order, session: Session) -> Answer:
     if renew:
         session.renew()
     outcome, output, error = session.carry_out(op)
-    return outcome, output, error, session.server, session.span
+    return outcome, output, error, session.server, session.span, session.exchanges
 
 
 def move(place: Place) -> None:

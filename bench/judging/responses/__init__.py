@@ -1,0 +1,1 @@
+"""Keeps the verdict on a declared store independent of responses whose meaning is unclear."""

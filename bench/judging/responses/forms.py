@@ -1,0 +1,41 @@
+"""The *form* of a response is the part that stays the same from one operation to the next.
+
+For example, {"key": "x", "index": 17, "node": "n2"} has the form {"key": "#", "index": #, "node": "#"}.
+"""
+
+import json
+import re
+from base64 import b64encode
+from typing import Final, NamedTuple
+
+from splitbrain.systems.stores.exchange import Exchange
+
+_WORD: Final = re.compile(r"-?\w+(?:[-.]\w+)*…?")
+
+
+class Form(NamedTuple):
+    """All successful statuses count as one, so `status` is None for them."""
+
+    is_error: bool
+    status: int | None
+    text: str
+
+
+def form_of(exchange: Exchange) -> tuple[Form, tuple[str, ...]]:
+    """Return the form of the response, and its variables: the key, the value, and all other words with a digit."""
+    variables: list[str] = []
+    echoes = {exchange.key, *(b64encode(each.encode()).decode().rstrip("=") for each in (exchange.key, exchange.value))}
+
+    def mask(word: re.Match[str]) -> str:
+        if word[0] not in echoes and not any(map(str.isdigit, word[0])):
+            return word[0]
+        variables.append(word[0])
+        return "#"
+
+    text = exchange.text
+    if exchange.meaning == "value":  # A corrupt value does not change the form.
+        escaped = json.dumps(exchange.value)[1:-1]
+        text = text.replace(exchange.value, "0").replace(escaped, "0")
+    text = _WORD.sub(mask, text.replace("#", " "))
+    text = text.replace("=", "")  # The padding of Base64 varies with the length.
+    return Form(exchange.is_error, exchange.status if exchange.is_error else None, text), tuple(variables)

@@ -1,0 +1,21 @@
+"""Shows the raw responses of a declared store beside a counterexample."""
+
+from collections.abc import Iterator, Sequence
+
+from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.stores.responses import Response, quoted
+
+
+def response_lines(exchanges: Sequence[Exchange]) -> Iterator[str]:
+    """Yield a heading, and a row such as `'GET /x'  → 404 ''  (missing)` for each exchange. Nothing without any."""
+    if not exchanges:
+        return
+    yield "Raw responses:"
+    width = max(len(quoted(each.request)) for each in exchanges)
+    for each in exchanges:
+        yield f"  {quoted(each.request):{width}} → {response_text(each)} ({each.meaning})"
+
+
+def response_text(exchange: Exchange) -> str:
+    """The status and the quoted text, as in `503 'leader not found'`."""
+    return str(Response(exchange.text, exchange.status))

@@ -1,0 +1,84 @@
+"""Decides whether a declaration states the meaning of a response, or only suggests it.
+
+    declaration            response                  meaning    certainty
+    ok="STORED"            STORED                    ok         certain
+    ok="STORED"            STORED on one replica     ok         guess
+    (none)                 200 leadership lost       ok         guess
+    missing="not found"    503 leader not found      missing    guess
+
+The client acts on a guess, but bench/judging/responses/ never lets a violation rest on an unconfirmed one.
+"""
+
+import re
+from http import HTTPStatus
+from typing import Final
+
+from .exchange import Certainty, Meaning
+from .protocol import StoreProtocol
+from .responses import Pattern, Response, affirming, is_whole_response, matching, phrase_expression
+from .values import STORED
+
+_JSON_FIELD: Final = re.compile(r'\{?"[^"]+":\s*\S')
+"""A phrase with a field's name and its value, such as `"success": true`."""
+
+
+def certainty_of(protocol: StoreProtocol, meaning: Meaning, response: Response) -> Certainty:
+    """Return how well the declaration supports the meaning that the client gave to the response."""
+    match meaning:
+        case "ok":
+            return _of_acknowledgement(protocol, response)
+        case "value":
+            return _of_value(protocol, response)
+        case "missing" | "mismatch":
+            patterns = matching(getattr(protocol, meaning), response)
+            return "certain" if any(_is_definite(pattern, response) for pattern in patterns) else "guess"
+        case "not_leader":
+            return _of_rejection(protocol, response)
+    return "certain"
+
+
+def _of_acknowledgement(protocol: StoreProtocol, response: Response) -> Certainty:
+    if protocol.ok is None:
+        return "certain" if protocol.is_plain_acknowledgement(response) else "guess"
+    for pattern in affirming(protocol.ok, response):
+        if isinstance(pattern, int) or callable(pattern):
+            return "certain"
+        is_strict = not isinstance(pattern, str) or is_whole_response(pattern, response) or _JSON_FIELD.match(pattern)
+        if is_strict and response.status != HTTPStatus.ACCEPTED:
+            return "certain"
+    return "ambiguous" if response.status == HTTPStatus.ACCEPTED else "guess"
+
+
+def _of_value(protocol: StoreProtocol, response: Response) -> Certainty:
+    extractor = protocol.value
+    if extractor is None or extractor == "{value}" or callable(extractor):
+        return "certain"
+    if isinstance(extractor, re.Pattern):
+        return "certain" if extractor.match(response.text) else "guess"
+    if "{value}" in extractor and not _JSON_FIELD.match(extractor):
+        return "certain" if is_whole_response(extractor, response) else "guess"
+    value = protocol.value_in(response)
+    # An error may fill the JSON field with a message, or with the default 0.
+    return "certain" if STORED.fullmatch(value) and value != "0" else "guess"
+
+
+def _is_definite(pattern: Pattern, response: Response) -> bool:
+    """Only a status or a function can declare that a server error is a result."""
+    if isinstance(pattern, int) or callable(pattern) or response.status == HTTPStatus.NOT_FOUND:
+        return True
+    if (response.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR:
+        return False
+    return not isinstance(pattern, str) or is_whole_response(pattern, response)
+
+
+def _of_rejection(protocol: StoreProtocol, response: Response) -> Certainty:
+    """A rejection usually goes on to name the leader, so its phrase need not be the whole response."""
+    patterns = matching(protocol.not_leader, response)
+    phrases = [each for each in patterns if isinstance(each, str) and not is_whole_response(each, response)]
+    if not phrases or phrases != patterns:
+        return "certain"
+    acknowledgements = [] if protocol.ok is None or response.is_error else affirming(protocol.ok, response)
+    if any(isinstance(each, str | re.Pattern) for each in acknowledgements):
+        return "ambiguous"
+    as_words = (rf"(?<!_){phrase_expression(phrase).pattern}(?!_)" for phrase in phrases)
+    return "certain" if any(re.search(each, response.text, re.IGNORECASE) for each in as_words) else "guess"

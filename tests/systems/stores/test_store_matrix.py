@@ -1,0 +1,80 @@
+"""Runs stores with every client type, response style and behavior. Each store's behavior is the oracle."""
+
+import sys
+from collections.abc import Callable
+from itertools import product
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import pytest
+from styled_server import BEHAVIORS
+from styled_stores import CLIENTS, declared
+from traced import needs_tracer
+
+from splitbrain import SECOND, Fault, RunResult, System, UsageError, check, run, verify
+
+pytestmark = [needs_tracer, pytest.mark.slow]
+
+RESTART = Fault(unit=0, family="kill", on="n1", at=SECOND, lasts=SECOND // 2)
+FAULT_FREE: dict[str, Any] = {"faults": "none", "operations": 60, "trials": False}
+CELLS = [*enumerate(product(CLIENTS, BEHAVIORS, (False, True)))]
+Name = Callable[[System], str]
+
+
+@pytest.fixture
+def named(monkeypatch: pytest.MonkeyPatch) -> Name:
+    module = ModuleType("declared")
+    monkeypatch.setitem(sys.modules, "declared", module)
+
+    def name(system: System) -> str:
+        module.system = system
+        return "declared:system"
+
+    return name
+
+
+@pytest.mark.parametrize(
+    ("seed", "style", "behavior", "is_complete"),
+    # Every seventh cell covers each style, and each behavior with both declarations.
+    [pytest.param(seed, *cell, marks=[pytest.mark.long] if seed % 7 else []) for seed, cell in CELLS],
+)
+def test_verdict(named: Name, seed: int, style: str, behavior: str, is_complete: bool) -> None:
+    system = named(declared(style, behavior, seed, is_complete=is_complete))
+    is_correct = behavior in ("correct", "recovers-late")
+    options = {"schedule": [RESTART], "time": "2s", "rate": 20} if behavior == "recovers-late" else FAULT_FREE
+    # With one client, no concurrent write can excuse the damaged read.
+    result = run(system, seed=seed, clients=3 if is_correct else 1, **options)
+    if is_complete or "unclear-response" not in result.record.doubts:
+        assert result.grade == ("valid" if is_correct else "invalid"), result.record.sentence
+    else:
+        assert result.grade == "unknown"
+
+
+def test_a_question_is_stored_and_fails_a_test_suite(named: Name, tmp_path: Path) -> None:
+    system = named(declared("go-errors", "correct", 1, ok=("created", "updated")))
+    result = run(system, tmp_path / "run", seed=1, **FAULT_FREE | {"operations": 200})
+    assert result.record.reason_code == "ambiguous-response"
+    assert [(each.status, each.text) for each in result.record.responses] == [(503, "leader not found")]
+    assert check(tmp_path / "run").grade == "unknown"
+    with pytest.raises(AssertionError, match="unknown='leader not found'"):
+        verify(result.test, runs_dir=tmp_path)
+
+
+def test_a_counterexample_has_its_raw_responses_and_no_guess(named: Name) -> None:
+    result: RunResult = run(named(declared("constants", "drops-writes", 1)), seed=1, clients=1, **FAULT_FREE)
+    assert result.grade == "invalid"
+    assert {each.text.split()[0] for each in result.record.responses} == {"PUT_SUCCESS", "KEY_NOT_FOUND"}
+    assert "'KEY_NOT_FOUND'" in result.explain()
+
+
+@pytest.mark.parametrize(
+    ("style", "mistake", "shown"),
+    [
+        ("consul", {"read": "GET /get{key}"}, r"'GET /get\w+' +→ 404"),
+        ("memcached", {"missing": "END"}, "both `missing` and `value`"),
+    ],
+)
+def test_a_value_that_is_never_read_back_stops_the_warm_up(named: Name, style: str, mistake: Any, shown: str) -> None:
+    with pytest.raises(UsageError, match=shown):
+        run(named(declared(style, "correct", 1, **mistake)), seed=1, **FAULT_FREE)
