@@ -15,6 +15,7 @@ from . import cuts
 from .clues import Clues, clues_of, has_evidence
 from .excerpts import early_excerpt, last_scene, late_excerpt, requests_at_once, requests_before_fault
 from .recorded import chosen
+from .rejections import without_rejections
 from .scenes import fewer_walk_scenes, light_tails, plainer_scenes, shorter_walks, walk_tails, walk_windows
 from .steps import FINE, SMALL, Proposals, Reduction
 from .stretches import beginnings_with_end, with_short_waits
@@ -65,6 +66,7 @@ def finish(trials: Trials) -> None:
     if not trials.failed.test.stop_on_violation:
         _cuts(cuts.run_to_its_end)(trials)
     _repeated(_cuts(cuts.without_each_fault))(trials)
+    _cuts(without_rejections)(trials)
 
 
 def _shorter_walk(trials: Trials) -> None:

@@ -1,0 +1,16 @@
+"""Shrinks rejecting partitions, so that a report shows one only if the failure needs failed calls."""
+
+from msgspec.structs import replace
+
+from .clues import Clues
+from .steps import Proposals
+
+
+def without_rejections(clues: Clues) -> Proposals:
+    """Turn each rejecting partition into one that drops packets."""
+    test = clues.run.test
+    for rejecting in [fault for fault in test.schedule if fault.reject]:
+        schedule = (replace(fault, reject=False) if fault == rejecting else fault for fault in test.schedule)
+        proposal = replace(test, schedule=tuple(schedule))
+        if (yield proposal):
+            test = proposal
