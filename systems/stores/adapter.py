@@ -109,6 +109,11 @@ class StoreAdapterWithRoles(StoreAdapter):
             return "leader" if channel.call("status", Arguments()) else "follower"
 
 
+def needs_tcp(database: Database) -> bool:
+    """Whether the adapter's clients are known to connect over TCP."""
+    return isinstance(database, StoreAdapter) and isinstance(database.client, TcpProtocol)
+
+
 def is_sans_io(database: Database) -> TypeGuard[StoreAdapter]:
     """Whether the adapter reaches servers only through `site.dial`, and uses no clock, process or thread."""
     if not isinstance(database, StoreAdapter) or any(group.database for group in database.groups.values()):

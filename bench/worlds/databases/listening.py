@@ -12,11 +12,18 @@ LISTENS: Final = "0A"
 """The state of a listening socket in the kernel's tables."""
 ACCEPTS: Final = "00010000"
 """The flag of one in the table of local sockets."""
+UNCONNECTED: Final = "07"
+"""The state of a UDP socket that receives from any sender."""
 
 
 def listening(pids: Iterable[int]) -> list[str]:
     """Where these processes accept connections: addresses with ports, as in `127.0.0.1:7000`, and local sockets."""
     return sorted({address for pid in pids for address in _of(pid)})
+
+
+def udp_ports(pids: Iterable[int]) -> list[str]:
+    """Where these processes receive datagrams, as in `0.0.0.0:7000`."""
+    return sorted({address for pid in pids for address in _in_tables(pid, "udp", UNCONNECTED)})
 
 
 def reaches(address: str, found: str) -> bool:
@@ -49,18 +56,25 @@ def instead_of(address: str, port: int, found: Iterable[str]) -> str:
 _HOST: Final = re.compile(r"\[?([\d.]+|[\da-f:.]+)\]?:\d+$")
 
 
-def _of(pid: int) -> Iterator[str]:
+def _in_tables(pid: int, protocol: str, state: str) -> Iterator[str]:
     with suppress(OSError):  # it has ended, or is not ours
         own = set(_files(pid))
-        for table in ("tcp", "tcp6"):
+        for table in (protocol, f"{protocol}6"):
             for line in Path(f"/proc/{pid}/net/{table}").read_text(encoding="ascii").splitlines()[1:]:
                 fields = line.split()
-                if fields[3] == LISTENS and f"socket:[{fields[9]}]" in own:
+                if fields[3] == state and f"socket:[{fields[9]}]" in own:
                     yield _readable(fields[1])
+
+
+def _of(pid: int) -> Iterator[str]:
+    yield from _in_tables(pid, "tcp", LISTENS)
+    with suppress(OSError):
+        own = set(_files(pid))
         for line in Path(f"/proc/{pid}/net/unix").read_text(encoding="utf-8", errors="replace").splitlines()[1:]:
             fields = line.split(maxsplit=7)
             if fields[3] == ACCEPTS and f"socket:[{fields[6]}]" in own:
-                yield fields[7] if len(fields) > 7 else "a local socket without a name"
+                path = fields[7] if len(fields) > 7 else "a local socket without a name"
+                yield f"./{path}" if _HOST.match(path) else path  # so that it is not mistaken for a TCP port
 
 
 def _files(pid: int) -> Iterator[str]:

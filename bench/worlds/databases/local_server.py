@@ -20,7 +20,7 @@ from ..processes.shims.preload import together
 from ..processes.workspace import Process
 from . import adapter_calls
 from .commands import commands_of, environment_of
-from .listening import listening
+from .listening import listening, udp_ports
 from .programs import misplaced
 from .server import Server
 
@@ -102,6 +102,9 @@ class LocalServer(Server):
 
     def listens_at(self) -> list[str]:
         return listening(process.pid for process in self.processes())
+
+    def udp_ports(self) -> list[str]:
+        return udp_ports(process.pid for process in self.processes())
 
     def hints(self) -> list[str]:
         return [*filter(None, [misplaced(commands_of(self.database, self.site), self.site.directory)])]

@@ -5,14 +5,33 @@ from collections.abc import Mapping
 from typing import Final
 
 from ..tracer.contacts import Contacts, Route
+from ..tracer.other_sockets import OtherSockets
 
 NAMED: Final = 3
 """The number of failed addresses that are named for one server."""
 CHECK_PEERS: Final = "check the peer addresses and the join step"
 DECLARE_PORTS: Final = "each server has its own loopback, so declare peers at localhost with `localhost_ports`"
+USE_ENDPOINT: Final = "use each server's `{endpoint}` as the whole path of a stream socket, or use TCP"
 
 
-def silence_warning(contacts: Contacts, machines: Mapping[str, int], groups: Mapping[str, str], began: int) -> str:
+def bypass_warning(sockets: Mapping[str, OtherSockets]) -> str:
+    """A warning if a server has connected to another through a Unix socket that the kernel carries; "" if none has."""
+    paths = {server: each.unix_peers[0] for server, each in sockets.items() if each.unix_peers}
+    if not paths:
+        return ""
+    return (
+        f"{', '.join(paths)} connected to another server through a Unix socket ({min(paths.values())}), "
+        f"which network faults cannot reach; {USE_ENDPOINT}"
+    )
+
+
+def silence_warning(
+    contacts: Contacts,
+    machines: Mapping[str, int],
+    groups: Mapping[str, str],
+    began: int,
+    sockets: Mapping[str, OtherSockets],
+) -> str:
     """A warning that names these servers and the addresses that nobody answered; "" if there are no such servers.
 
     `machines` has the machine of each server, whose own traffic counts and not that of the adapter. A replica must have
@@ -40,6 +59,8 @@ def silence_warning(contacts: Contacts, machines: Mapping[str, int], groups: Map
         route.target == server and route.address.startswith("127.") for server in failed for route in failed[server]
     )
     advice = DECLARE_PORTS if tried_own_loopback else CHECK_PEERS
+    if paths := [path for name in silent for path in sockets[name].unix_paths]:
+        advice += f"; network faults cannot reach the Unix socket {paths[0]}, so if peers need it, {USE_ENDPOINT}"
     return "; ".join((f"{', '.join(silent)} exchanged nothing with another server{when}", *attempts, advice))
 
 

@@ -20,6 +20,7 @@ from ..tracer.changes import Naming
 from ..tracer.disk import TracedDisk
 from ..tracer.log_times import LogTimes
 from ..tracer.machine import Machine
+from ..tracer.other_sockets import OtherSockets
 from ..tracer.relay import Relay
 from ..tracer.simulation import Simulation
 from ..tracer.tracer import Slice
@@ -27,6 +28,7 @@ from . import adapter_calls
 from .listening import port_of
 from .programs import misplaced
 from .server import Server
+from .silent_servers import USE_ENDPOINT
 
 T = TypeVar("T")
 
@@ -64,6 +66,7 @@ class TracedServer(Server):
         self.disk = TracedDisk(simulation, self.machine.number, site.name, Naming.JOURNAL)
         self.log_times: LogTimes | None = None
         """Is set if the log is kept."""
+        self.counts_udp_ports = True
         self._has_zeros = False
         self._grace_ends = 0
         self._directory = directory
@@ -129,10 +132,16 @@ class TracedServer(Server):
         places = self.machine.listens_at()
         return [f"{self.site.address}:{port_of(each)}" if port_of(each) in routed else each for each in places]
 
+    def udp_ports(self) -> list[str]:
+        return [*self._other_sockets().udp_ports] if self.counts_udp_ports else []
+
     def hints(self) -> list[str]:
         places = self.listens_at()
         only_six = ONLY_IPV6 if places and all(place.startswith("[::1]") for place in places) else ""
-        return [*filter(None, [misplaced(self.commands, self._directory), only_six, *self._simulation.remarks])]
+        hints = [misplaced(self.commands, self._directory), only_six, *self._simulation.remarks]
+        if not places and self.exit_code is None and (paths := self._other_sockets().unix_paths):
+            hints.append(f"Its Unix socket {paths[0]} is not on the simulated network: {USE_ENDPOINT}")
+        return [*filter(None, hints)]
 
     def drift(self, gain: int) -> None:
         self.machine.drift(gain)
@@ -152,6 +161,9 @@ class TracedServer(Server):
     def close(self) -> None:
         super().close()
         self._assertions.end(0)
+
+    def _other_sockets(self) -> OtherSockets:
+        return self._simulation.tracer.other_sockets(self.machine.number)
 
     def _shut_down(self) -> None:
         """As `docker stop` does, which also ends a pause."""
