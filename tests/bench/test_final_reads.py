@@ -8,7 +8,10 @@ from splitbrain import Calls, ClientNode, Deployment, Fault, FaultModel, Message
 from splitbrain.bench.workloads.register import READ_WRITE
 from splitbrain.support.units import SECOND
 
-KILL_AT_END = [Fault(family="kill", on="s1", at="2s", lasts="10s")]
+KILL_AT_END = [
+    Fault(family="pause", on="s1", at="500ms", lasts="50ms"),
+    Fault(family="kill", on="s1", at="2s", lasts="10s"),
+]
 """The server restarts only when all faults end, so only the probes and the final reads can reveal a loss."""
 
 

@@ -290,6 +290,7 @@ def _row(job: Job, result: RunResult, sites: RunSites | None) -> Row:
         assertions=record.assertions,
         run_warnings=record.warnings,
         doubts=record.doubts,
+        caveats=record.caveats,
         reason_code=record.reason_code,
         ignored=record.ignored,
         sites=sites,

@@ -10,6 +10,7 @@ from splitbrain.nemesis.aiming.stall_sites import STALL
 from splitbrain.nemesis.plan import Plan
 from splitbrain.reports import legacy
 from splitbrain.reports.assertions import Assertion
+from splitbrain.reports.caveat import Caveat
 from splitbrain.reports.effort import Effort
 from splitbrain.reports.origin import Origin
 from splitbrain.reports.record import Doubt, Grade
@@ -107,6 +108,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     """As in `Provenance`. A line of `results.jsonl` has only the files that no earlier line has."""
     doubts: tuple[Doubt, ...] = ()
     ignored: tuple[str, ...] = ()
+    caveats: tuple[Caveat, ...] = ()
     reason_code: str = ""
     """As in `RunRecord`."""
 
