@@ -37,7 +37,7 @@ class RightOutputs:
         right = tuple((key, value) for key, value in expected.items() if bucket(key, BUCKETS) == event.task)
         if output != right:
             whose = f"the output of reduce task {event.task} of {event.job.client}'s job"
-            return Broken(f"{whose} {_difference(dict(output), dict(right))}")
+            return Broken(f"{whose} {_difference(dict(output), dict(right))}", "wrong-output")
         return state
 
 

@@ -6,6 +6,7 @@ Dean & Ghemawat, "MapReduce: simplified data processing on large clusters" (OSDI
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from typing import Final
 from zlib import crc32
 
@@ -55,5 +56,7 @@ def reduced(kind: str, pairs: Iterable[tuple[str, str]]) -> Pairs:
 
 
 def sequential(kind: str, documents: Iterable[Document]) -> Pairs:
-    """The result of the job, one step after the other."""
-    return reduced(kind, (pair for document in documents for pair in KINDS[kind].map(document)))
+    """The result of the job, one step after the other. It is an oracle, so it does not use the workers' `reduced`."""
+    pairs = sorted(pair for document in documents for pair in KINDS[kind].map(document))
+    groups = groupby(pairs, key=lambda pair: pair[0])
+    return tuple((key, KINDS[kind].reduce(key, [value for _, value in group])) for key, group in groups)

@@ -17,7 +17,7 @@ from .messages import Accept, Accepted, Chosen, Heartbeat, Prepare, Promise
 from .messages import Snapshot as Snapshot
 from .replica import PaxosReplica, Status
 from .server import Server
-from .synod import Ballot, majority
+from .synod import Ballot
 
 
 class Promised(msgspec.Struct, frozen=True):
@@ -126,13 +126,15 @@ class ChosenByMajority:
             return self.voted(state, event, replica, node_id)
         if not replica.leading or replica.status(slot) is not Status.CHOSEN:
             return state
-        proposals, needed = state.proposals.get(slot, {}), majority(replica.peers)
+        proposals = state.proposals.get(slot, {})
+        needed = len(replica.peers) // 2 + 1  # Not `synod.majority`, which is under test.
         for proposal in proposals.values():
             if len(proposal.voters) >= needed:
                 return state
         votes = "; ".join(f"{', '.join(sorted(p.voters))} in {shown(ballot)}" for ballot, p in proposals.items())
         return Broken(
-            f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes or 'nobody voted'}"
+            f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes or 'nobody voted'}",
+            "no-majority",
         )
 
     @staticmethod
@@ -144,7 +146,7 @@ class ChosenByMajority:
             known = Proposal(accept.command, {ballot.node})
         elif known.command != accept.command:
             both = f"{command_in_words(known.command)} and {command_in_words(accept.command)}"
-            return Broken(f"{shown(ballot)} proposes {both} in slot {slot}")
+            return Broken(f"{shown(ballot)} proposes {both} in slot {slot}", "two-proposals")
         vote = replica.votes.get(slot)
         if vote is None or vote.ballot != ballot or node_id in known.voters:
             return state
@@ -201,10 +203,13 @@ class OneValue:
             if commands.setdefault(slot, command) != command:
                 others = (name for name, upto in state.upto.items() if name != node_id and upto >= slot)
                 earlier = f"{next(others, 'another replica')} executed {command_in_words(commands[slot])}"
-                return Broken(f"in slot {slot}, {node_id} executes {command_in_words(command)}, but {earlier}")
+                return Broken(
+                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, but {earlier}", "commands-differ"
+                )
             if isinstance(command, tuple) and command[1] not in state.requested:
                 return Broken(
-                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, which no client requested"
+                    f"in slot {slot}, {node_id} executes {command_in_words(command)}, which no client requested",
+                    "never-requested",
                 )
         state.upto[node_id] = now
         return state
@@ -269,7 +274,9 @@ class SameState:
         if known == (store.data, store.replies):
             return state
         what = difference(store, *known)
-        return Broken(f"after slot {slot}, {node_id} and another replica have different states: {what}")
+        return Broken(
+            f"after slot {slot}, {node_id} and another replica have different states: {what}", "states-differ"
+        )
 
 
 MONITORS: tuple[Monitor, ...] = (

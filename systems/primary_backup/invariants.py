@@ -174,7 +174,8 @@ class BackupEqual:
         what = min(what for what in {*mine, *followed} if mine.get(what) != followed.get(what))
         return Broken(
             f"at sequence number {node.sequence} of {described(node.view)}, {what} is {mine.get(what, 'missing')} "
-            f"at the primary {node_id} and {followed.get(what, 'missing')} at its backup {state.backup}"
+            f"at the primary {node_id} and {followed.get(what, 'missing')} at its backup {state.backup}",
+            "states-differ",
         )
 
 

@@ -293,10 +293,13 @@ class OneCommand:
             if commands.setdefault(index, command) != command:
                 others = (name for name, upto in state.upto.items() if name != node_id and upto >= index)
                 earlier = f"{next(others, 'another server')} applied {command_in_words(commands[index])}"
-                return Broken(f"at index {index}, {node_id} applies {command_in_words(command)}, but {earlier}")
+                return Broken(
+                    f"at index {index}, {node_id} applies {command_in_words(command)}, but {earlier}", "commands-differ"
+                )
             if isinstance(command, tuple) and command[1] not in state.requested and command[2] not in CHANGES:
                 return Broken(
-                    f"at index {index}, {node_id} applies {command_in_words(command)}, which no client requested"
+                    f"at index {index}, {node_id} applies {command_in_words(command)}, which no client requested",
+                    "never-requested",
                 )
         state.upto[node_id] = now
         return state
@@ -336,7 +339,9 @@ class SameState:
         if known.data == store.data and known.replies == store.replies and known.members == members:
             return state
         what = difference(store, known.data, known.replies) or f"members: ({', '.join(members)})"
-        return Broken(f"after entry {index}, {node_id} and {known.server} have different states: {what}")
+        return Broken(
+            f"after entry {index}, {node_id} and {known.server} have different states: {what}", "states-differ"
+        )
 
 
 class OneChange:

@@ -192,7 +192,7 @@ class MovesWhole:
                 return Broken(f"{where}, before its old owner has given it away", "taken-early")
             if given != arrived:
                 what = "values" if given[0] != arrived[0] else "last replies"
-                return Broken(f"{where} with different {what} than its old owner had")
+                return Broken(f"{where} with different {what} than its old owner had", "contents-differ")
         contents = {**state.contents, **{move: store.leaving[move] for move in now.leaving - known.leaving}}
         return Given({**state.fronts, node.group: now}, contents)
 
@@ -265,7 +265,9 @@ class SameState:
             parts = zip(node.store.part_names(), known, store, strict=False)
             what = next((name for name, theirs, ours in parts if theirs != ours), "states")
             when = " (before its restart)" if other == node_id else ""
-            return Broken(f"after slot {slot}, the {what} of {node_id} differ from those of {other}{when}")
+            return Broken(
+                f"after slot {slot}, the {what} of {node_id} differ from those of {other}{when}", "states-differ"
+            )
         state.seen[node_id] = slot
         return state
 

@@ -37,7 +37,9 @@ class OneDecision:
             known, other = state.outcomes.setdefault(name, (committed, node_id))
             if known != committed:
                 verb, before = ("commits", "aborted") if committed else ("aborts", "committed")
-                return Broken(f"{node_id} {verb} transaction {shown(name)}, which {other} has {before}")
+                return Broken(
+                    f"{node_id} {verb} transaction {shown(name)}, which {other} has {before}", "decisions-differ"
+                )
         state.seen[node_id] = node.ended[-1]
         return state
 

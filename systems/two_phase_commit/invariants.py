@@ -30,7 +30,10 @@ class OneDecision:
             if state.get(transaction, decision) != decision:
                 verb, other = ("committed", "aborted") if decision else ("aborted", "committed")
                 name = f"{transaction.epoch}.{transaction.number}"
-                return Broken(f"{node_id} has {verb} transaction {name}, but another participant has {other} it")
+                return Broken(
+                    f"{node_id} has {verb} transaction {name}, but another participant has {other} it",
+                    "decisions-differ",
+                )
         return {**state, **news} if news else state
 
 
