@@ -18,6 +18,7 @@ from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_fra
 from splitbrain.support.units import SECOND
 
 from .actions import Crashed
+from .logged_tracebacks import traceback_ending_at, without_group_margin
 
 TAIL = 400
 """How much of a server's log an error shows, in characters."""
@@ -30,9 +31,13 @@ LAST_LINES = 3
 _CAUSE = re.compile(
     r"(panic|fatal error|Caused by|Exception in thread .*|terminate called .*|thread '.*' panicked .*): ?"
     r"|[\w.$:]*(Error|Exception|Interrupt)( \[\w+\])?(: |$)|\s+what\(\): "
-    r"|.*\([\w:]*(Error|Exception)\)$"
+    r"|.*\([\w:]*(Error|Exception)\)$|\S+:\d+:in .*\([A-Z][\w:]*\)$"
 )
 """How the line begins or ends with which Go, Java, C++, Rust, Python, JavaScript and Ruby name what ended a program."""
+_CLASS_AND_FRAME = re.compile(r"[\w.$]+( \[\w+\])?(: .*)?\n\s+at ")
+"""An exception of any class in Java or JavaScript, with the first line of its trace."""
+_UNRECOVERABLE = re.compile(r"panic: |fatal error: |terminate called |\s+what\(\): |thread 'main' .*panicked ")
+"""Errors that end a program, however long its crash report is."""
 _ASSERTION = re.compile(r"(?<!\S)\S+\.\w+:\d+:? .*(Assertion .* failed|' is not true)")
 """A failed assertion in C, from its file and line on, as glibc and Redis write it."""
 _FRAME = re.compile(r"\s|at |from |goroutine |#?\d+: |$")
@@ -53,6 +58,8 @@ _MESSAGE_FIELD = re.compile(r'\b(?:msg|message|err|error)(?:=|": ?)"((?:[^"\\]|\
 """The text of a record in logfmt or JSON."""
 _REQUEST_FIELD = re.compile(r"\b(key|value|req|request|(\w+_)?id|client|peer|node|user)=\S*")
 _PATH = re.compile(r"\S*/\S*")
+_KEY = re.compile(r"(?<![\w-])[xyz](?![\w-])")
+"""The keys of the bundled workloads. All their other keys contain a digit."""
 _ADDRESS = re.compile(r"\d+(\.\d+){3}:\d+")
 _SUDDEN = ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGKILL", "SIGPIPE")
 """Signals that leave a program no time to log. It has survived the errors in its log, unless an assertion failed."""
@@ -133,7 +140,7 @@ def error_in(log: Path, since: int = 0) -> str:
 
 def _end_of(log: Path, since: int = 0) -> list[str] | None:
     text = _text_of(log, since)
-    return None if text is None else text[-LOOKED_AT:].splitlines()
+    return None if text is None else [*map(without_group_margin, text[-LOOKED_AT:].splitlines())]
 
 
 def _text_of(log: Path, since: int) -> str | None:
@@ -155,8 +162,14 @@ def _named(lines: Sequence[str]) -> str:
 
 
 def _last_error(lines: Sequence[str]) -> int | None:
-    named = (number for number, line in enumerate(lines) if _CAUSE.match(line) or _failed_assertion(line))
-    return max(named, default=None)
+    return next((number for number in reversed(range(len(lines))) if _is_error(lines, number)), None)
+
+
+def _is_error(lines: Sequence[str], number: int) -> bool:
+    if traceback := traceback_ending_at(lines, number):
+        return not traceback.is_ignored
+    line, with_next_line = lines[number], "\n".join(lines[number : number + 2])
+    return bool(_CAUSE.match(line) or _failed_assertion(line) or _CLASS_AND_FRAME.match(with_next_line))
 
 
 def _failed_assertion(line: str) -> str:
@@ -174,7 +187,11 @@ def _error_at(lines: Sequence[str], number: int) -> str:
 
 def _place(lines: Sequence[str], cause: int) -> re.Match[str] | None:
     """The program's innermost frame in a trace. Python prints the trace before the error, other languages after it."""
-    trace = [*takewhile(lambda line: not line.startswith("Traceback"), reversed(lines[:cause]))]
+    trace = [
+        *takewhile(
+            lambda line: not line.startswith(("Traceback", "Exception Group Traceback")), reversed(lines[:cause])
+        )
+    ]
     if len(trace) == cause:
         trace = [*takewhile(_is_frame, lines[cause + 1 :])]
     return next(filter(None, (_PLACE.search(line) for line in trace if not _OTHERS.search(line))), None)
@@ -241,19 +258,24 @@ def origin_of_exit(code: int | None, log: Path, since: int = 0) -> Origin:
     if status in _SUDDEN and (number is None or not _failed_assertion(lines[number])):
         return Origin(CRASH, error=status)
     fatal = next(filter(None, map(FATAL_LEVEL.search, reversed(lines[-_SHUTDOWN_LINES:]))), None)
-    if number is None or (fatal and _was_survived(lines, number)):
+    if number is None or _was_survived(lines, number):
         last_words = fatal or (_LAST_WORDS.search(lines[-1]) if lines else None)
         return Origin(CRASH, _logged_reason(last_words) if last_words else "", status)
     error = _error_at(lines, number)
     place = _PLACE.search(f" {_ADDRESS.sub('', error)}") or _place(lines, number)
+    reason = _without_values(error)
+    if traceback := traceback_ending_at(lines, number):
+        reason = traceback.without_variable_words(reason)
     if place is None:
-        return Origin(CRASH, _without_values(error), status)
-    return Origin(CRASH, _without_values(error), status, file=place[1], function=place[3] or "", line=int(place[2]))
+        return Origin(CRASH, reason, status)
+    return Origin(CRASH, reason, status, file=place[1], function=place[3] or "", line=int(place[2]))
 
 
 def _was_survived(lines: Sequence[str], error: int) -> bool:
     later_lines = sum(not _is_frame(line) for line in lines[error + 1 :])
-    return later_lines >= _SHUTDOWN_LINES and not _failed_assertion(lines[error])
+    return later_lines >= _SHUTDOWN_LINES and not (
+        _failed_assertion(lines[error]) or _UNRECOVERABLE.match(lines[error])
+    )
 
 
 def _logged_reason(error: re.Match[str]) -> str:
@@ -264,7 +286,7 @@ def _logged_reason(error: re.Match[str]) -> str:
 
 
 def _without_values(error: str) -> str:
-    return alike(_PATH.sub("…", error))
+    return alike(_KEY.sub("0", _PATH.sub("…", error)))  # Masks `x:` exactly like `k3:`.
 
 
 def sentence_of(error: BaseException) -> str:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from pathlib import Path
+from textwrap import indent
 
 import pytest
 
@@ -14,6 +15,23 @@ C = "kvd: kvd.c:{}: serve: Assertion `entry' failed.\n"
 SURVIVED = PYTHON.format(4) + "get x\n" * 20
 JSON = '{{"msg": "{}", "level": "fatal", "key": "{}"}}\nbye\n'
 ASAN = "SUMMARY: AddressSanitizer: heap-use-after-free /app/kv.c:{} in serve\nShadow bytes:\n==7==ABORTING\n"
+NODE = "{}\n    at load (/app/kv.js:7:11)\n    at node:internal/main:1:2\n\nNode.js v20.1.0\n"
+RUBY = "kv.rb:7:in 'load': no entry ({})\n\tfrom kv.rb:9:in '<main>'\n"
+GOROUTINES = "created by main.main in goroutine 1\n\t/app/kv.go:99 +0x1d\n" * 20
+
+
+def python(error: str, *statements: str) -> tuple[int, str]:
+    frames = "".join(f'  File "/app/kv.py", line 7, in load\n    {each}\n' for each in statements or ["raise error"])
+    return 1, f"Traceback (most recent call last):\n{frames}{error}\n"
+
+
+def in_task_group(error: str) -> tuple[int, str]:
+    group = python("ExceptionGroup: unhandled errors in a TaskGroup (1 sub-exception)")[1].replace("\n", "\n  | ", 3)
+    return 1, f"  + Exception Group {group}  +-+---- 1 ----\n{indent(python(error)[1], '    | ')}    +--------\n"
+
+
+WITH_ROLE = 'raise LogGap(f"no entry as {role}")'
+HELPER = 'raise Bug(f"broken: {why}")'
 
 
 @pytest.mark.parametrize(
@@ -36,6 +54,20 @@ ASAN = "SUMMARY: AddressSanitizer: heap-use-after-free /app/kv.c:{} in serve\nSh
         ((1, "FATAL log torn\nINFO bye\n"), (1, "FATAL disk full\nINFO bye\n"), False),
         ((1, "FATAL log torn\nERROR flush failed\n"), (1, "FATAL disk full\nERROR flush failed\n"), False),
         ((1, PYTHON.format(4) + "FATAL exiting\n"), (1, PYTHON.format(9) + "FATAL exiting\n"), False),
+        (python("LogGap: 7"), python("DoubleVote: 2"), False),
+        (python("LogGap"), python("main.<locals>.DoubleVote"), False),
+        (in_task_group("LogGap: 7"), python("LogGap: 9"), True),
+        (in_task_group("LogGap: 7"), in_task_group("DoubleVote: 7"), False),
+        ((1, SURVIVED + python("LogGap")[1]), python("LogGap"), True),
+        ((1, python("LogGap")[1] + "Exception ignored in: <f>\n" + PYTHON.format(4)), python("LogGap"), True),
+        ((3, SURVIVED), (3, ""), True),
+        (python("LogGap: no entry as leader", WITH_ROLE), python("LogGap: no entry as new member", WITH_ROLE), True),
+        (python("Bug: broken: gap", 'fail("gap")', HELPER), python("Bug: broken: vote", 'fail("vote")', HELPER), False),
+        (python("OSError: Disk full", 'f.write("a")'), python("OSError: Bad file", 'f.write("a")'), False),
+        ((1, NODE.format("LogGap: 7")), (1, NODE.format("DoubleVote: 7")), False),
+        ((1, NODE.format("Error: bad key=x: torn")), (1, NODE.format("Error: bad key=k3: torn")), True),
+        ((1, RUBY.format("LogGap")), (1, ""), False),
+        ((2, GO.format(3, 20) + GOROUTINES), (2, GO.format(3, 20)), True),
         ((-11, ""), (-6, ""), False),
         ((3, ""), (4, ""), False),
         ((1, "fatal: the journal is torn\n"), (1, "fatal: the disk is full\n"), False),
