@@ -32,4 +32,4 @@ def test_the_user_learns_why_the_tracer_was_not_built(
     monkeypatch.setattr(tracer, "find_spec", lambda *_: None)
 
     with pytest.raises(UsageError, match=f"installed without its tracer: {reason}"):
-        tracer.Tracer(tmp_path)
+        tracer.Tracer(tmp_path, "namespaces")

@@ -21,7 +21,7 @@ from ..driving.spans import narrowed
 from ..judging.live_check import Watch
 from ..worlds.kind import Setting
 from ..worlds.loops import own_loop
-from ..worlds.tracer.core_file import renumber_threads
+from ..worlds.tracer.core_file import StoppedProcess, renumber_threads
 from ..worlds.world import TracedWorld
 
 CORES: Final = "cores"
@@ -91,20 +91,20 @@ def take_snapshot(
     )
 
 
-def _cores(server: str, ids: Sequence[int], folder: Path) -> Iterator[Core | str]:
+def _cores(server: str, processes: Sequence[StoppedProcess], folder: Path) -> Iterator[Core | str]:
     """For each of a server's stopped processes its core file, or a sentence on why it has none."""
     if shutil.which("gdb") is None:
         yield "no core files were written, because gdb is not installed: install it, and replay again"
         return
-    for number, process in enumerate(ids, 1):
-        path = folder / (f"{server}.core" if len(ids) == 1 else f"{server}-{number}.core")
+    for number, process in enumerate(processes, 1):
+        path = folder / (f"{server}.core" if len(processes) == 1 else f"{server}-{number}.core")
         offline = ("-iex", "set debuginfod enabled off", "-iex", "set auto-load off")
-        command = ("gdb", "-nx", "-batch", "-readnever", *offline, "-p", str(process), "-ex", f"gcore {path.name}")
+        command = ("gdb", "-nx", "-batch", "-readnever", *offline, "-p", str(process.pid), "-ex", f"gcore {path.name}")
         try:
-            program = os.readlink(f"/proc/{process}/exe")
+            program = os.readlink(f"/proc/{process.pid}/exe")
             done = subprocess.run(command, cwd=folder, capture_output=True, timeout=PATIENCE, check=False)
             if not done.returncode:
-                renumber_threads(path)
+                renumber_threads(path, process)
         except (OSError, subprocess.TimeoutExpired) as error:
             yield f"{path.name} is missing: {error}"
             continue

@@ -6,7 +6,8 @@ show each thread twice.
 
 import mmap
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -15,19 +16,28 @@ _PLACE_OF_ID: Final = {1: 32, 3: 24}
 """Where `pr_pid` is in the notes NT_PRSTATUS and NT_PRPSINFO (sys/procfs.h)."""
 
 
+@dataclass(frozen=True)
+class StoppedProcess:
+    """`pid` is the process's id on this machine. `virtual_ids` maps each thread's `inner_id` to its id in the run."""
+
+    pid: int
+    virtual_ids: Mapping[int, int]
+
+
 def inner_id(thread: int | str) -> int:
     """The id of a living thread or process in its own namespace."""
     status = Path(f"/proc/{thread}/status").read_bytes()
     return int(status.partition(b"\nNSpid:")[2].partition(b"\n")[0].split()[-1])
 
 
-def renumber_threads(core: Path) -> None:
+def renumber_threads(core: Path, process: StoppedProcess) -> None:
     """The process must still exist."""
     with core.open("r+b") as file, mmap.mmap(file.fileno(), 0) as data:
         for kind, start in _notes(data):
             if kind in _PLACE_OF_ID:
                 place = start + _PLACE_OF_ID[kind]
-                struct.pack_into("i", data, place, inner_id(*struct.unpack_from("i", data, place)))
+                thread = inner_id(*struct.unpack_from("i", data, place))
+                struct.pack_into("i", data, place, process.virtual_ids.get(thread, thread))
 
 
 def _notes(data: mmap.mmap) -> Iterator[tuple[int, int]]:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from .environment import SEARCH_PATHS
+from .self_test import best_isolation
 
 
 def properties() -> dict[str, str]:
@@ -19,6 +20,7 @@ def properties() -> dict[str, str]:
         "Linux": platform.release(),
         "C library": " ".join(platform.libc_ver()),
         "user": "root" if sys.platform == "linux" and os.geteuid() == 0 else "an ordinary user",
+        "isolation": best_isolation(),
         **{name: os.environ[name] for name in variables if name in os.environ},
     }
 

@@ -5,6 +5,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from .isolation import VARIABLE, allowed_isolations
+
 DOCKER: Final = " ".join(f"--security-opt {name}=unconfined" for name in ("seccomp", "apparmor", "systempaths"))
 UBUNTU: Final = "kernel.apparmor_restrict_unprivileged_userns"
 _SETTINGS: Final = (
@@ -34,6 +36,12 @@ def remedy(obstacle: str, root: Path = Path("/")) -> str:
     if "ptrace" in obstacle:
         return sysctl or f"do not run it under a debugger or strace; {in_docker}"
     return sysctl or f"on Ubuntu, run `sudo sysctl {UBUNTU}=0`; {in_docker}"
+
+
+def namespaces_required(subject: str) -> str:
+    """Return the error message for a subject such as "n1 used UDP, which", with the setting that enables it."""
+    step = remedy("forbids namespaces") if "namespaces" in allowed_isolations() else f"unset {VARIABLE}"
+    return f"{subject} can be simulated only with Linux namespaces: {step}"
 
 
 def _options_of_container(root: Path) -> str:

@@ -1,4 +1,4 @@
-"""Finds out whether this machine can run the tracer, by running a small program in it."""
+"""Finds out whether this machine can run the tracer, and with which isolation, by running a small program in it."""
 
 import tempfile
 from contextlib import closing
@@ -8,17 +8,29 @@ from typing import Final
 
 from splitbrain.errors import UsageError, WorldError
 
+from .isolation import Isolation, allowed_isolations
 from .tracer import Tracer
 
 _ECHO: Final = ("/bin/sh", "-c", 'read -r line; echo "$line"')
 _LINE: Final = b"traced\n"
 
 
-@cache
 def obstacle() -> str:
     """The reason why this machine cannot run the tracer, as a clause; "" if it can."""
+    return obstacle_to(best_isolation())
+
+
+def best_isolation() -> Isolation:
+    """Return the first allowed isolation that works here, or else the last one, which needs the fewest rights."""
+    *preferred, last = allowed_isolations()
+    return next((each for each in preferred if not obstacle_to(each)), last)
+
+
+@cache
+def obstacle_to(isolation: Isolation) -> str:
+    """Return why the tracer cannot run with this isolation, as a clause; "" if it can."""
     try:
-        with tempfile.TemporaryDirectory() as folder, closing(Tracer(Path(folder))) as tracer:
+        with tempfile.TemporaryDirectory() as folder, closing(Tracer(Path(folder), isolation)) as tracer:
             tracer.start(0, _ECHO, ".", Path(folder, "log"), seed=0)
             last = tracer.advance(0, 0, 0, _LINE)
             output = last.output

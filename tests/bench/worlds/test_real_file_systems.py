@@ -21,6 +21,7 @@ from splitbrain.bench.worlds.tracer.changes import Naming
 from splitbrain.bench.worlds.tracer.disk import REMOVED, WRITE_BACK
 from splitbrain.bench.worlds.tracer.losses import COMMIT
 from splitbrain.bench.worlds.tracer.power_cut import cut_power
+from splitbrain.bench.worlds.tracer.self_test import best_isolation
 from splitbrain.bench.worlds.tracer.survivors import Survivors, Unsynced
 from splitbrain.bench.worlds.tracer.tracer import Tracer
 from splitbrain.support.units import SECOND
@@ -199,7 +200,7 @@ def simulated(kind: str, calls: str, folder: Path, draws: int = DRAWS) -> Iterat
         found.append((unsynced, {inode: path.read_bytes() for inode, path in inodes.items()}))
         return Survivors(unsynced.durable, (), {})
 
-    with closing(Tracer(folder)) as tracer:
+    with closing(Tracer(folder, best_isolation())) as tracer:
         tracer.mount(0, "n1", 1, NAMINGS[kind])
         tracer.start(0, program(calls), "n1", folder / "log", 1)
         done = tracer.advance(0, 0, 0)

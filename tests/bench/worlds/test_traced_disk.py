@@ -16,6 +16,7 @@ from traced import PROGRAMS, needs_tracer
 from splitbrain.bench.worlds.tracer.changes import Naming
 from splitbrain.bench.worlds.tracer.disk import REMOVED
 from splitbrain.bench.worlds.tracer.power_cut import cut_power
+from splitbrain.bench.worlds.tracer.self_test import best_isolation
 from splitbrain.bench.worlds.tracer.survivors import Survivors, Unsynced
 from splitbrain.bench.worlds.tracer.tracer import Slice, Tracer
 from splitbrain.nemesis.family import Family
@@ -100,7 +101,7 @@ Start = Callable[..., Machine]
 def start(tmp_path: Path) -> Iterator[Start]:
     """Starts Python with these arguments, each time in a new folder."""
     folders = (tmp_path / f"n{number}" for number in range(10**6))
-    with closing(Tracer(tmp_path)) as tracer:
+    with closing(Tracer(tmp_path, best_isolation())) as tracer:
         yield lambda *words, **options: Machine(tracer, next(folders), (*PYTHON, *map(str, words)), **options)
 
 

@@ -17,6 +17,7 @@ from traced import PROGRAMS, needs_tracer
 
 from splitbrain.bench.worlds.provenance import Provenance, host_changes
 from splitbrain.bench.worlds.tracer.environment import of_program
+from splitbrain.bench.worlds.tracer.self_test import best_isolation
 from splitbrain.bench.worlds.tracer.tracer import Tracer
 
 pytestmark = needs_tracer
@@ -45,7 +46,7 @@ for line in sys.stdin:
 
 def output(folder: Path, *command: str, seed: int = 1) -> str:
     """What a traced program prints."""
-    with closing(Tracer(folder)) as tracer:
+    with closing(Tracer(folder, best_isolation())) as tracer:
         tracer.start(0, command, ".", folder / "log", seed)
         slices = [tracer.advance(0, 0, 0)]
         while (time := slices[-1].next) is not None:

@@ -13,6 +13,7 @@ import pytest
 from traced import PROGRAMS, needs_tracer
 
 from splitbrain.bench.worlds.tracer import self_test, tracer
+from splitbrain.bench.worlds.tracer.self_test import best_isolation
 from splitbrain.bench.worlds.tracer.tracer import Tracer
 from splitbrain.errors import WorldError
 from splitbrain.support.units import SECOND
@@ -105,7 +106,7 @@ def probe(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 def traced(folder: Path, *command: str, seed: int = 1, data: bytes = b"") -> Ended:
     """Run a program until all its threads have ended or wait for ever."""
-    with closing(Tracer(folder)) as running:
+    with closing(Tracer(folder, best_isolation())) as running:
         running.start(0, command, ".", folder / "log", seed, WALL)
         slices = [running.advance(0, 0, WALL, data)]
         while (time := slices[-1].next) is not None:
@@ -195,7 +196,7 @@ def test_input_and_output_may_be_larger_than_a_pipe(tmp_path: Path) -> None:
 def test_a_wait_by_the_wall_clock_ends_when_that_clock_jumps_past_it(tmp_path: Path) -> None:
     deadline = f"(ctypes.c_long * 2)({WALL // SECOND + 100}, 0)"
     program = f"import ctypes; ctypes.CDLL(None).clock_nanosleep(0, 1, {deadline}, None); print('woke')"
-    with closing(Tracer(tmp_path)) as running:
+    with closing(Tracer(tmp_path, best_isolation())) as running:
         running.start(0, (sys.executable, "-S", "-c", program), ".", tmp_path / "log", 1, WALL)
         time = 0
         while time < SECOND:
@@ -206,7 +207,7 @@ def test_a_wait_by_the_wall_clock_ends_when_that_clock_jumps_past_it(tmp_path: P
 
 def test_the_bench_shares_the_processor_of_the_tracer_only_while_that_runs(tmp_path: Path) -> None:
     allowed = os.sched_getaffinity(0)
-    with closing(Tracer(tmp_path)) as running:
+    with closing(Tracer(tmp_path, best_isolation())) as running:
         running.start(0, ("true",), ".", tmp_path / "log", 1)
         assert len(os.sched_getaffinity(0)) == 1
     assert os.sched_getaffinity(0) == allowed
@@ -218,13 +219,19 @@ def test_a_program_that_cannot_be_loaded_says_why(tmp_path: Path) -> None:
 
 
 def test_a_failure_of_the_tracer_is_one_sentence(tmp_path: Path) -> None:
-    with closing(Tracer(tmp_path)) as running, pytest.raises(WorldError, match=r"^absent cannot be entered \(No such"):
+    with (
+        closing(Tracer(tmp_path, best_isolation())) as running,
+        pytest.raises(WorldError, match=r"^absent cannot be entered \(No such"),
+    ):
         running.start(0, ("true",), "absent", tmp_path / "log", 1)
 
 
 def test_the_self_test_names_a_platform_without_a_tracer(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tracer.platform, "machine", lambda: "aarch64")
-    assert self_test.obstacle.__wrapped__() == "the tracer needs Linux on x86-64, but this is linux on aarch64"
+    assert (
+        self_test.obstacle_to.__wrapped__("namespaces")
+        == "the tracer needs Linux on x86-64, but this is linux on aarch64"
+    )
 
 
 def test_programs_see_only_the_processes_of_the_tracer(tmp_path: Path) -> None:
@@ -234,8 +241,9 @@ def test_programs_see_only_the_processes_of_the_tracer(tmp_path: Path) -> None:
 def test_no_program_outlives_a_bench_that_is_killed(tmp_path: Path) -> None:
     bench = """
 import os, pathlib, sys
+from splitbrain.bench.worlds.tracer.self_test import best_isolation
 from splitbrain.bench.worlds.tracer.tracer import Tracer
-tracer = Tracer(pathlib.Path(sys.argv[1]))
+tracer = Tracer(pathlib.Path(sys.argv[1]), best_isolation())
 tracer.start(0, ("sh", "-c", "exec 3> pipe; setsid sleep 1000 & echo up >&3; wait"), ".", pathlib.Path(os.devnull), 1)
 time = 0
 while time < 10**9:

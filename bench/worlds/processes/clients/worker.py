@@ -202,7 +202,7 @@ def move(place: Place) -> None:
     try:
         enter(place.namespaces)
         if place.address:
-            socket.sethostname(place.address)  # the tracer takes this for a move
+            _ask_tracer_to_move(place.address)
             draw_from_kernel()
         if place.interceptor:
             from ..shims import seccomp  # The simulator does without it.
@@ -210,6 +210,14 @@ def move(place: Place) -> None:
             seccomp.install(place.interceptor, "connects")
     except OSError as error:
         raise WorldError(f"a client cannot enter its network: {error.strerror}") from None
+
+
+def _ask_tracer_to_move(address: str) -> None:
+    """The tracer takes either call for a move. Docker refuses the first before the tracer can see it."""
+    try:
+        socket.sethostname(address)
+    except PermissionError:
+        os.chdir(f"/sys/hosts/{address}")
 
 
 def refuse(line: Line, error: BaseException) -> None:

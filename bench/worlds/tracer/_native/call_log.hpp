@@ -26,13 +26,14 @@ public:
     // `data` is a hash of the bytes that the call writes.
     void add_call(const Thread& thread, uint32_t data) {
         Time step = now() - std::exchange(last_, now());
-        unwritten_.push_back({step, data, uint16_t(thread.node().number), uint16_t(thread.call()), thread.id});
+        pid_t id = isolation->virtual_id(thread.id);
+        unwritten_.push_back({step, data, uint16_t(thread.node().number), uint16_t(thread.call()), id});
         count_++;
         if (unwritten_.size() == batch) flush();
     }
 
     void add_path(const std::string& seen) {
-        std::string path = outer_path(seen);
+        std::string path = outer_path(isolation->virtual_path(seen));
         if (path[0] == '/' && known_.insert(path).second) write_all(*paths_, {path.c_str(), path.size() + 1});
     }
 

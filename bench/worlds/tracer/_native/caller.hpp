@@ -26,22 +26,24 @@ inline bool is_system_folder(const std::string& folder) {
 
 // Links to the programs of a folder, except to those that the system's folders before it in PATH have too.
 inline void link_programs(const std::string& folder, const std::vector<std::string>& system_folders) {
+    const std::string links = isolation->real_path(no_host, caller_programs);
     std::unique_ptr<DIR, int (*)(DIR*)> listing(opendir(folder.c_str()), closedir);
     while (dirent* entry = listing ? readdir(listing.get()) : nullptr) {
         std::string name = entry->d_name;
         auto has_it = [&](const std::string& earlier) { return access((earlier + "/" + name).c_str(), X_OK) == 0; };
         if (entry->d_type == DT_DIR || std::any_of(system_folders.begin(), system_folders.end(), has_it)) continue;
-        std::ignore = symlink((folder + "/" + name).c_str(), (caller_programs + name).c_str());  // the first one stays
+        std::ignore = symlink((folder + "/" + name).c_str(), (links + name).c_str());  // the first one stays
     }
 }
 
 // The tracer itself has the caller's PATH and HOME.
 inline void link_caller() {
     constexpr auto problem = "the programs in PATH cannot be linked";
-    check(mkdir(caller_folder.c_str(), 0755), problem);
-    check(mkdir(caller_programs.c_str(), 0755), problem);
+    const std::string own = isolation->real_path(no_host, caller_folder);
+    check(mkdir(own.c_str(), 0755), problem);
+    check(mkdir((own + "/bin").c_str(), 0755), problem);
     const char *home = getenv("HOME"), *path = getenv("PATH");
-    if (home && *home) check(symlink(home, (caller_folder + "/home").c_str()), problem);
+    if (home && *home) check(symlink(home, (own + "/home").c_str()), problem);
     std::istringstream folders(path ? path : "");
     std::vector<std::string> system_folders;
     for (std::string folder; std::getline(folders, folder, ':');)
@@ -51,8 +53,9 @@ inline void link_caller() {
 // If execve names one of the links, it gets the program's real path instead, also as the first argument. Scripts and
 // Python's virtual environments find their other files by that path.
 inline void follow_caller_link(Thread& thread) {
-    std::string link = thread.call() == SYS_execve ? load_text(thread, thread.argument(0), PATH_MAX) : "";
-    std::string program = link.rfind(caller_programs, 0) == 0 ? target_of(link) : "";
+    std::string real_link = thread.call() == SYS_execve ? load_text(thread, thread.argument(0), PATH_MAX) : "";
+    std::string link = isolation->virtual_path(real_link);
+    std::string program = link.rfind(caller_programs, 0) == 0 ? target_of(real_link) : "";
     if (program.empty() || !thread.argument(1)) return;
     ExecArguments& given = *exec_arguments;
     for (size_t count = 0; !count || given.words[count - 1]; count++) {

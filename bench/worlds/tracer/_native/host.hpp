@@ -1,16 +1,15 @@
-// The namespaces of the machines of a run. Each has its own network, and a server also has its own temporary folders.
-// They are made when they are first needed, and outlast the machine's programs.
+// The machines of a run. Each has its own network, and a server also has its own temporary folders (isolation/).
 #pragma once
+#include <sys/random.h>
+
 #include "container.hpp"
 #include "home.hpp"
 #include "interface.hpp"
 
 namespace tracer {
 
-constexpr uint32_t no_host = 0;  // stands for the tracer's own namespaces
-
-struct Host : OwnFolders {
-    Descriptor network, mounts;
+struct Host {
+    bool has_network = false;
     Word boots = 0;
     Descriptor door, raw_socket;  // the tracer's sockets in this network (calls/connections.hpp, calls/datagrams.hpp)
 };
@@ -18,48 +17,26 @@ struct Host : OwnFolders {
 inline std::map<uint32_t, Host> hosts;  // by their addresses
 inline std::set<uint32_t> client_hosts;
 
-inline Descriptor own_namespace(const std::string& kind) {
-    std::string path = "/proc/self/ns/" + kind;
-    return Descriptor(check(open(path.c_str(), O_RDONLY | O_CLOEXEC), "a namespace cannot be opened"));
+// A random number that keeps this run's sockets and IPC keys apart from those of other runs. Programs never see it.
+inline Word run_token() {
+    static Word token = 0;
+    if (!token) check(getrandom(&token, sizeof token, 0), "this machine has no random numbers");
+    return token;
 }
 
-inline void note_own_namespaces() { hosts[no_host] = {{}, own_namespace("net"), own_namespace("mnt")}; }
-
-inline bool has_network(uint32_t host) { return hosts.count(host) && hosts[host].network; }
+inline bool has_network(uint32_t host) { return host == no_host || (hosts.count(host) && hosts[host].has_network); }
 
 // The sockets that the tracer makes from now on belong to this machine.
 inline void enter_network(uint32_t host) {
-    static uint32_t present = no_host;
-    if (host == present) return;
-    if (has_network(host)) {
-        check(setns(*hosts[host].network, CLONE_NEWNET), "a network cannot be entered");
-    } else {
-        enter_network(no_host);
-        make_network(host, hosts[no_host].network);
-        hosts[host].network = own_namespace("net");
-    }
-    present = host;
+    isolation->enter_network(host);
+    hosts[host].has_network = true;
 }
 
 inline uint32_t owner_of_folders(uint32_t host) { return client_hosts.count(host) ? no_host : host; }
 
 // From now on, a path means to the tracer what it means to the programs of this machine, or of a container on it.
 inline void enter_folders(uint32_t host, const Container* container = nullptr) {
-    static uint32_t present = no_host;
-    host = owner_of_folders(host);
-    if (host == present && container == entered) return;
-    if (hosts[host].mounts) {
-        check(setns(*hosts[host].mounts, CLONE_NEWNS), "the folders of a server cannot be entered");
-        if (container) check(chroot(container->root.c_str()), "a container cannot be entered");
-        check(chdir(workspace), "the workspace cannot be entered");
-    } else {
-        enter_folders(no_host);
-        make_temporary_folders(hosts[host]);
-        make_own_home(hosts[host]);
-        hosts[host].mounts = own_namespace("mnt");
-    }
-    present = host;
-    entered = container;
+    isolation->enter_folders(owner_of_folders(host), container);
 }
 
 inline void enter_host(uint32_t host) {

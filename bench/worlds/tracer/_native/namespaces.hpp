@@ -31,14 +31,15 @@ inline void unshare_namespaces() {
     check(is_mapped ? 0 : -1, problem);
 }
 
+[[noreturn]] inline void exit_like_tracer(int status) {
+    if (WIFSIGNALED(status)) throw Failure(std::string("the tracer got a signal: ") + strsignal(WTERMSIG(status)));
+    _exit(WEXITSTATUS(status));
+}
+
 // Only a child is in the new namespace of process ids. It returns as process 1, and the parent ends when it does.
 inline void become_first_process() {
     check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot set its parent-death signal");
-    if (pid_t child = check(fork(), "the tracer cannot start a process")) {
-        int status = next_status(child);
-        if (WIFSIGNALED(status)) throw Failure(std::string("the tracer got a signal: ") + strsignal(WTERMSIG(status)));
-        _exit(WEXITSTATUS(status));
-    }
+    if (pid_t child = check(fork(), "the tracer cannot start a process")) exit_like_tracer(next_status(child));
     check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot set its parent-death signal");
 }
 
@@ -55,15 +56,26 @@ inline void set_in_kernel(const char* name, const std::string& value) {
 }
 
 // Most of these files act on the real machine, and root may write them. Docker protects the same ones.
+constexpr const char* protected_kernel_settings[] = {"/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus",
+                                                     "/proc/fs"};
+
 inline void protect_kernel_settings() {
     constexpr auto problem = "this machine or container forbids mounts in a namespace";
     constexpr unsigned long read_only = MS_BIND | MS_REMOUNT | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
     kernel_settings = Descriptor(open("/proc/sys", O_PATH | O_CLOEXEC));
-    for (auto path : {"/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus", "/proc/fs"}) {
+    for (auto path : protected_kernel_settings) {
         if (access(path, F_OK) < 0) continue;
         check(mount(path, path, nullptr, MS_BIND, nullptr), problem);
         check(mount(nullptr, path, nullptr, read_only, nullptr), problem);
     }
+}
+
+// Fills the empty folder that programs see as /sys.
+inline void fill_sys_folder(const std::string& sys) {
+    for (auto folder : {"/tracer", "/nodes", "/devices", "/devices/system", "/devices/system/cpu"})
+        check(mkdir((sys + folder).c_str(), 0755), sys + folder + " cannot be created");
+    for (auto name : {"online", "possible", "present"})
+        write_file(sys + "/devices/system/cpu/" + name, "0-" + std::to_string(processors - 1) + "\n");
 }
 
 inline void mount_files() {
@@ -72,10 +84,7 @@ inline void mount_files() {
     check(mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr),
           "this machine or container forbids mounting /proc in a namespace");
     check(mount("tmpfs", "/sys", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"), problem);
-    for (auto folder : {own_files, workspace, "/sys/devices", "/sys/devices/system", "/sys/devices/system/cpu"})
-        check(mkdir(folder, 0755), problem);
-    for (std::string name : {"online", "possible", "present"})
-        write_file("/sys/devices/system/cpu/" + name, "0-" + std::to_string(processors - 1) + "\n");
+    fill_sys_folder("/sys");
     check(mount(".", workspace, nullptr, MS_BIND, nullptr), problem);
     check(chdir(workspace), problem);
 }
@@ -88,7 +97,7 @@ inline void raise_loopback() {
     check(ioctl(*any, SIOCSIFFLAGS, &loopback), problem);
 }
 
-inline void isolate() {
+inline void enter_new_namespaces() {
     unshare_namespaces();
     become_first_process();
     mount_files();

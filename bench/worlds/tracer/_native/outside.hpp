@@ -15,14 +15,6 @@ inline struct LargestFile {
     std::string writer, path;
 } largest_written;
 
-inline bool is_in_own_folder(uint32_t host, dev_t device) {
-    auto has_it = [&](const Descriptor& folder) {
-        struct stat status;
-        return fstat(*folder, &status) == 0 && status.st_dev == device;
-    };
-    return std::any_of(hosts[host].own_folders.begin(), hosts[host].own_folders.end(), has_it);
-}
-
 // `did` is what the thread does to the file, or to the entry `name` of this directory.
 inline void remark_if_outside(const Thread& thread, const char* did, const Descriptor& file, std::string name = "") {
     constexpr size_t most_named = 3;
@@ -31,10 +23,10 @@ inline void remark_if_outside(const Thread& thread, const char* did, const Descr
     struct stat status;
     if (!is_server || fstat(*file, &status) < 0 || !status.st_nlink || S_ISCHR(status.st_mode)) return;
     if (logs.count({status.st_dev, status.st_ino})) return;
-    std::string path = real_path(file);
+    std::string real = real_path(file), path = isolation->virtual_path(real);
     if (!name.empty()) path += path == "/" ? name : "/" + name;
     bool is_of_run = path[0] != '/' || path.rfind("/sys/", 0) == 0 || path.rfind("/proc/", 0) == 0;
-    if (is_of_run || is_in_own_folder(thread.process.host, status.st_dev)) return;
+    if (is_of_run || isolation->is_private(thread.process.host, real, status.st_dev)) return;
     std::replace(path.begin(), path.end(), '\n', ' ');
     std::set<std::string>& paths = named[did];
     if (paths.size() < most_named) paths.insert(path);

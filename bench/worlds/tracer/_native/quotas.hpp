@@ -67,7 +67,7 @@ private:
     static constexpr Word reserve = 50 * megabyte;  // of the real disk, for the report and for others
 
     Quota log_{"SPLITBRAIN_MAX_LOG"}, files_{"SPLITBRAIN_MAX_FILES"}, memory_{"SPLITBRAIN_MAX_MEMORY"};
-    Descriptor workspace_{open(workspace, O_PATH | O_CLOEXEC)}, containers_{open(own_files, O_PATH | O_CLOEXEC)};
+    Descriptor workspace_{open(isolation->real_path(no_host, workspace).c_str(), O_PATH | O_CLOEXEC)};
     Time next_count_ = 0;  // in real time, of which a run on a busy machine gets only a part
 
     static Time read_clock(clockid_t clock) {
@@ -109,15 +109,14 @@ private:
     void limit_files() const {
         for (auto& [number, disk] : disks)
             files_.require(bytes_below(disk.directory), owner_of(disk) + " has written", "of files");
-        files_.require(largest_written.bytes, largest_written.writer + " has written", "to " + largest_written.path);
+        std::string path = isolation->virtual_path(largest_written.path);
+        files_.require(largest_written.bytes, largest_written.writer + " has written", "to " + path);
     }
 
     // Pages that processes share are first counted for each of them, because that is much quicker.
     static Word memory_of(const Node& node, Word harmless) {
         Word files = 0, quick = 0, exact = 0;
-        if (!node.processes.empty())
-            for (const Descriptor& folder : hosts[node.processes.front().host].own_folders)
-                files += bytes_used_on(folder);
+        if (!node.processes.empty()) files = isolation->private_bytes(node.processes.front().host);
         for (const Process& each : node.processes)
             quick += memory_in(each, "status", {"RssAnon:", "RssShmem:", "VmSwap:"});
         if (files + quick <= harmless) return files + quick;
@@ -127,7 +126,7 @@ private:
     }
 
     void limit_memory(const std::map<int64_t, Node>& nodes) const {
-        Word total = bytes_used_on(containers_), most = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / 4 * 3;
+        Word total = isolation->container_bytes(), most = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / 4 * 3;
         memory_.require(total, "a container has written", "outside its volumes");
         for (auto& [number, node] : nodes) {
             Word used = memory_of(node, std::min(memory_.bytes, most / nodes.size()));

@@ -20,8 +20,9 @@ inline void leave_reservations_out_of_core(Thread& thread) {
     }
 }
 
-// Each thread stops where it is, and a call in which it waits is not carried out. Returns the ids of the processes.
-inline std::vector<pid_t> release(Node& node) {
+// Each thread stops where it is, and a call in which it waits is not carried out.
+// Returns a line for each thread: the real id of its process, and its own real and virtual ids.
+inline std::string release(Node& node) {
     end_killed_processes(node);
     for (Process& process : node.processes) remove_breakpoints(process);
     std::set<pid_t> prepared;
@@ -33,17 +34,20 @@ inline std::vector<pid_t> release(Node& node) {
             answer(thread, -EINTR);
         }
         read_registers(thread);
-        if (thread.wait && prepared.insert(thread.process.id).second) leave_reservations_out_of_core(thread);
+        if (!thread.wait || !prepared.insert(thread.process.id).second) continue;
+        leave_reservations_out_of_core(thread);
+        isolation->allow_debugger(thread);
     }
     for (Thread& thread : node.threads) {
         syscall(SYS_tgkill, thread.process.id, thread.id, SIGSTOP);
         trace(PTRACE_DETACH, thread.id);
     }
-    std::vector<pid_t> ids;
-    for (const Process& process : node.processes) ids.push_back(process.id);
+    std::ostringstream ids;
+    for (const Thread& thread : node.threads)
+        ids << thread.process.id << ' ' << thread.id << ' ' << isolation->virtual_id(thread.id) << '\n';
     node.threads.clear();
     node.processes.clear();
-    return ids;
+    return ids.str();
 }
 
 }  // namespace tracer

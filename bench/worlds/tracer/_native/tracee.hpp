@@ -10,6 +10,7 @@
 #include <initializer_list>
 
 #include "copies.hpp"
+#include "isolation/isolation.hpp"
 #include "watchdog.hpp"
 
 // Calls that are younger than the headers with which wheels are built.
@@ -131,10 +132,10 @@ void store(const Thread& thread, Word address, const Value& value) {
 // The result is valid until the next use of `copies`.
 inline const Copy& kept_copy_of(const Thread& thread, int descriptor) {
     if (const Copy* kept = copies.find(thread.process.id, descriptor)) return *kept;
-    int copy = syscall(SYS_pidfd_getfd, *thread.process.handle, descriptor, 0);
+    int copy = isolation->copy_descriptor(thread.process, descriptor);
     if (copy < 0 && errno == EBADF) throw Refusal{EBADF};
     if (copy < 0 && errno == ESRCH) throw Killed{};
-    check(copy, "a descriptor of the program cannot be copied with pidfd_getfd");
+    check(copy, "a descriptor of the program cannot be copied");
     return copies.add(thread.process.id, descriptor, Descriptor(copy));
 }
 

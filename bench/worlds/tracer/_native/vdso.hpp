@@ -108,6 +108,13 @@ struct ExecArguments {
     Word words[1024];
 };
 
+// Memory for other calls that the tracer changes or injects.
+struct CallBuffers {
+    char path[PATH_MAX];
+    alignas(Word) char arguments[2 * PATH_MAX];  // isolation/rewriting.hpp
+    alignas(Word) char message[128];             // isolation/descriptor_channel.hpp
+};
+
 struct Vdso {
     Elf64_Ehdr header;
     Elf64_Phdr segments[2];
@@ -125,6 +132,7 @@ struct Vdso {
     alignas(2048) char code[2048];
     Page page;
     ExecArguments exec_arguments;
+    CallBuffers call_buffers;
 };
 
 static_assert(offsetof(Vdso, page) == 4096 && offsetof(Vdso, page) - offsetof(Vdso, code) == 2048);
@@ -134,6 +142,7 @@ static_assert(offsetof(Page, origins) == 48 && clock_count == 16);
 
 inline int vdso_segment;
 inline ExecArguments* exec_arguments;
+inline CallBuffers* call_buffers;
 
 // The address at which programs see a field of the page, or one that follows it.
 inline Word shared_address(const void* field) {
@@ -202,6 +211,7 @@ inline void make_vdso() {
     std::memcpy(vdso.code, vdso_code, vdso_end - vdso_code);
     page = &vdso.page;
     exec_arguments = &vdso.exec_arguments;
+    call_buffers = &vdso.call_buffers;
 }
 
 }  // namespace tracer

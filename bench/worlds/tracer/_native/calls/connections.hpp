@@ -40,14 +40,25 @@ inline std::string listener_for(uint32_t far_end) {
     return listener ? LocalAddress(listener->name).path() : "";
 }
 
+// Invalid if the process has ended or closed the descriptor.
+inline Descriptor copy_from(Holder holder, const std::map<int64_t, Node>& nodes) {
+    try {
+        for (auto& [number, node] : nodes)
+            for (const Process& process : node.processes)
+                if (process.id == holder.process)
+                    return Descriptor(isolation->copy_descriptor(process, holder.descriptor));
+    } catch (Killed) {  // The scheduler ends the process in its next slice.
+    }
+    return {};
+}
+
 // The bench is about to close this end. If a byte is unread there, poll and epoll report an error to the program.
-inline void note_reset(uint32_t number, int error) {
+inline void note_reset(uint32_t number, int error, const std::map<int64_t, Node>& nodes) {
     resets[number] = error;
     auto found = joined.find(number);
     if (found == joined.end()) return;
     const Endpoint& end = *found->second;
-    Descriptor process(syscall(SYS_pidfd_open, end.holder.process, 0));
-    Descriptor socket(syscall(SYS_pidfd_getfd, *process, end.holder.descriptor, 0));
+    Descriptor socket = copy_from(end.holder, nodes);
     if (socket && inode_of(socket) == end.inode) send(*socket, "", 1, MSG_DONTWAIT);
 }
 
@@ -59,9 +70,9 @@ inline Descriptor other_end(uint32_t host, const Descriptor& socket) {
     Descriptor& door = hosts[host].door;
     if (!door) {
         door = local_socket(host);
-        check(give_name(door, name) ? listen(*door, 1) : -1, "the network cannot be created");
+        check(give_name(door, name, host) ? listen(*door, 1) : -1, "the network cannot be created");
     }
-    if (connect(*socket, LocalAddress(name).any(), sizeof(LocalAddress)) < 0) throw Refusal{errno};
+    if (connect(*socket, LocalAddress(name, host).any(), sizeof(LocalAddress)) < 0) throw Refusal{errno};
     Descriptor accepted(check(accept4(*door, nullptr, nullptr, SOCK_CLOEXEC), "a connection cannot be accepted"));
     fix_send_buffer(*accepted);
     return accepted;

@@ -22,7 +22,9 @@ void forget_descriptors(Process& process, Condition is_closed) {
 // For calls that may have closed any descriptor.
 inline void forget_closed_descriptors(Thread& thread) {
     forget_descriptors(thread.process, [&](int descriptor) {
-        return !Descriptor(syscall(SYS_pidfd_getfd, *thread.process.handle, descriptor, 0));
+        std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(descriptor);
+        struct stat status;
+        return lstat(link.c_str(), &status) < 0;
     });
 }
 

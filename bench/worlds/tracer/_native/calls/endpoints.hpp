@@ -79,13 +79,15 @@ inline int tcp_state(const Channel& socket, Endpoint& end) {
 
 // Local sockets
 
-// An abstract address, which has a number that no other has.
+// An abstract address, which is unique even without network namespaces. Only doors have one number on several hosts.
 struct LocalAddress {
     sa_family_t family = AF_UNIX;
-    char prefix[14] = "\0splitbrain";
+    char prefix[38] = {};
     uint32_t number;
 
-    explicit LocalAddress(uint32_t number = 0) : number(number) {}
+    explicit LocalAddress(uint32_t number = 0, uint32_t host = no_host) : number(number) {
+        std::snprintf(prefix + 1, sizeof prefix - 1, "splitbrain-%016lx-%08x", run_token(), host);
+    }
     sockaddr* any() { return reinterpret_cast<sockaddr*>(this); }
     std::string path() const { return bytes_of(*this).substr(sizeof family); }
 };
@@ -100,8 +102,8 @@ inline Descriptor local_socket(uint32_t host) {
     return Descriptor(check(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), "a socket cannot be created"));
 }
 
-inline bool give_name(const Descriptor& socket, uint32_t number) {
-    return bind(*socket, LocalAddress(number).any(), sizeof(LocalAddress)) == 0;
+inline bool give_name(const Descriptor& socket, uint32_t number, uint32_t host = no_host) {
+    return bind(*socket, LocalAddress(number, host).any(), sizeof(LocalAddress)) == 0;
 }
 
 // Where a packet comes from, also if its socket has no address.

@@ -98,8 +98,9 @@ inline void futex_requeue(Thread& thread, Futex futex) {
 // Without a deadline, the thread does not wait.
 inline void futex_lock(Thread& thread, Futex futex, std::optional<Deadline> deadline) {
     uint32_t value = load<uint32_t>(thread, futex.address), owner = value & FUTEX_TID_MASK;
-    if (owner == uint32_t(thread.id)) return answer(thread, -EDEADLK);
-    store<uint32_t>(thread, futex.address, value | FUTEX_WAITERS | (owner ? 0 : thread.id));
+    uint32_t own_id = isolation->virtual_id(thread.id);
+    if (owner == own_id) return answer(thread, -EDEADLK);
+    store<uint32_t>(thread, futex.address, value | FUTEX_WAITERS | (owner ? 0 : own_id));
     if (!owner || !deadline) return answer(thread, owner ? -EAGAIN : 0);
     Wait& wait = block(thread, *deadline);
     wait.futex = futex;
@@ -110,7 +111,8 @@ inline void futex_lock(Thread& thread, Futex futex, std::optional<Deadline> dead
 }
 
 inline void futex_unlock(Thread& thread, Futex futex) {
-    if ((load<uint32_t>(thread, futex.address) & FUTEX_TID_MASK) != uint32_t(thread.id)) throw Refusal{EPERM};
+    pid_t owner = load<uint32_t>(thread, futex.address) & FUTEX_TID_MASK;
+    if (owner != isolation->virtual_id(thread.id)) throw Refusal{EPERM};
     store<uint32_t>(thread, futex.address, 0);
     wake(thread.process, futex, INT32_MAX);  // One waiter could time out before it has marked the lock as awaited.
     answer(thread, 0);

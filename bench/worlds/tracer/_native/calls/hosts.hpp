@@ -69,35 +69,14 @@ inline void on_uname(Thread& thread) {
     answer(thread, 0);
 }
 
-// Has the thread open a file, and call `use` with its descriptor.
-inline void inject_on_file(Thread& thread, const std::string& path, Word use) {
-    std::strcpy(page->path, path.c_str());
-    int64_t file = inject_after_call(thread, SYS_open, {shared_address(page->path), O_RDONLY | O_CLOEXEC});
-    int64_t result = file < 0 ? file : inject_after_call(thread, use, {Word(file), 0});
-    if (file >= 0) inject_after_call(thread, SYS_close, {Word(file)});
-    if (result < 0) throw Refusal{int(-result)};
-}
-
-// The thread joins the namespaces in which the tracer is. That changes its directory, so it goes back to the same path.
-inline void follow_tracer(Thread& thread) {
-    char directory[PATH_MAX]{};
-    std::ignore = readlink(("/proc/" + std::to_string(thread.id) + "/cwd").c_str(), directory, sizeof directory - 1);
-    Descriptor same(open(directory, O_PATH | O_CLOEXEC));
-    inject_on_file(thread, "/proc/1/ns/net", SYS_setns);
-    inject_on_file(thread, "/proc/1/ns/mnt", SYS_setns);
-    std::strcpy(page->path, (same ? "/proc/1/fd/" + std::to_string(*same) : workspace).c_str());
-    inject_after_call(thread, SYS_chdir, {shared_address(page->path)});
-}
-
 // A process of a client's machine moves to another machine by taking that machine's address for its host name. It must
-// have one thread. The programs that it starts are there too, and lack its capabilities (../launch.hpp).
+// have one thread. The programs that it starts are there too, and lack its capabilities.
 inline void on_sethostname(Thread& thread) {
     auto name = load_array<char>(thread, thread.argument(0), thread.argument(1));
     uint32_t address = parse_address({name.begin(), name.end()});
     if (!address || !client_hosts.count(thread.process.host)) throw Refusal{EPERM};
     enter_host(address);
-    execute(thread, SYS_prctl, {{0, PR_CAP_AMBIENT}, {1, PR_CAP_AMBIENT_CLEAR_ALL}, {2, 0}, {3, 0}, {4, 0}});
-    follow_tracer(thread);
+    isolation->follow_tracer(thread, address);
     thread.process.host = address;
     answer(thread, 0);
 }

@@ -18,7 +18,7 @@ inline void note_udp_binding(const Thread& thread, Place place) {
 }
 
 inline void add_unix_path(const Thread& thread, std::set<std::string>& paths) {
-    std::string path = load_unix_path(thread);
+    std::string path = isolation->virtual_path(load_unix_path(thread));
     if (!path.empty() && paths.size() < most_unix_paths) paths.insert(path);
 }
 

@@ -48,15 +48,33 @@ inline std::string meminfo() {
            line("Buffers", 0) + line("Cached", 0) + line("SwapTotal", 0) + line("SwapFree", 0);
 }
 
+// `text` begins with a real id, possibly after white space.
+inline std::string virtual_id_in(const char* text) { return std::to_string(isolation->virtual_id(std::atoi(text))); }
+
 // The file `stat` of a process, with zeros for its page faults, times, resident size and processor (proc(5)).
 inline std::string process_stat(const std::string& folder) {
     std::string real = read_file(folder + "stat"), text = real.substr(0, real.rfind(')') + 1) + " R";
     for (size_t number = 4, at = text.size(), end; at + 1 < real.size(); number++, at = end) {
         end = std::min(real.find(' ', at + 1), real.size() - 1);
         bool varies = (number >= 10 && number <= 17) || number == 22 || number == 24 || number == 39 || number == 42;
-        text += varies ? " 0" : std::string_view(real).substr(at, end - at);
+        if (number <= 6)  // the parent, the group and the session
+            text += " " + virtual_id_in(&real[at]);
+        else
+            text += varies ? " 0" : std::string_view(real).substr(at, end - at);
     }
-    return text + "\n";
+    return text.replace(0, text.find(' '), virtual_id_in(real.c_str())) + "\n";
+}
+
+// SigQ is left out, because it counts the signals of all of the user's processes.
+inline std::string process_status(const std::string& folder) {
+    std::string text = lines_of(folder + "status", {"Name", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads", "SigPnd",
+                                                    "SigBlk", "SigIgn", "SigCgt", "Cap"});
+    for (std::string_view label : {"\nTgid:\t", "\nPid:\t", "\nPPid:\t"}) {
+        if (text.find(label) == std::string::npos) continue;
+        size_t at = text.find(label) + label.size();
+        text.replace(at, text.find('\n', at) - at, virtual_id_in(&text[at]));
+    }
+    return text + "VmSize:\t65536 kB\nVmHWM:\t16384 kB\nVmRSS:\t16384 kB\n";
 }
 
 inline std::string uuid(Random& entropy) {
@@ -94,10 +112,7 @@ inline std::optional<std::string> process_file(const Process& process, const std
                                                std::string_view name) {
     if (name == "stat") return process_stat(folder);
     if (name == "statm") return "16384 4096 1024 256 0 4096 0\n";
-    if (name == "status")  // SigQ is left out, because it counts the signals of all of the user's processes.
-        return lines_of(folder + "status", {"Name", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads", "SigPnd", "SigBlk",
-                                            "SigIgn", "SigCgt", "Cap"}) +
-               "VmSize:\t65536 kB\nVmHWM:\t16384 kB\nVmRSS:\t16384 kB\n";
+    if (name == "status") return process_status(folder);
     if (name == "io")
         return zero_counts({"rchar:", "wchar:", "syscr:", "syscw:", "read_bytes:", "write_bytes:",
                             "cancelled_write_bytes:"});

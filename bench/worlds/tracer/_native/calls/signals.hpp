@@ -6,6 +6,14 @@ namespace tracer {
 
 inline Word bit_of(int signal) { return Word{1} << (signal - 1); }
 
+// The kernel names the real sender of these signals. For all others, the field has the sender's own data.
+inline siginfo_t with_virtual_sender(siginfo_t signal) {
+    bool is_from_child = signal.si_signo == SIGCHLD && signal.si_code > 0;
+    if (is_from_child || signal.si_code == SI_USER || signal.si_code == SI_TKILL)
+        signal.si_pid = isolation->virtual_id(signal.si_pid);
+    return signal;
+}
+
 // Visits the signals that were sent to the thread alone, or else those to its process, and not yet delivered.
 template <class Visit>
 void visit_pending(const Thread& thread, bool of_process, Visit visit) {

@@ -51,7 +51,7 @@ inline bool opens_socket_table(Thread& thread, const std::string& given) {
     if (name != "tcp" && name != "tcp6" && name != "unix") return false;
     std::string path = full_path(thread, given);
     if (!begins_with(path, "/proc/") || begins_with(path, "/proc/sys/")) return false;
-    std::istringstream rows(read_file("/proc/" + std::to_string(thread.id) + "/net/unix"));
+    std::istringstream rows(isolation->unix_socket_table(thread));
     std::vector<const Endpoint*> ends;
     std::string others;
     for (std::string row; std::getline(rows, row);) {

@@ -54,11 +54,12 @@ inline bool nodes_share_sockets = false;
 inline void connect_local_socket(Thread& thread, const Channel& socket) {
     if (execute(thread, SYS_connect) < 0) return;
     remark_if_socket_is_outside(thread, thread.argument(1), thread.argument(2));
-    pid_t listener = socket.option<ucred>(SO_PEERCRED).pid;  // 0 for the bench
+    pid_t listener = socket.option<ucred>(SO_PEERCRED).pid;
     note_unix_connection(thread, listener);
     auto& own = thread.node().processes;
     auto is_listener = [&](const Process& process) { return process.id == listener; };
-    if (listener && std::none_of(own.begin(), own.end(), is_listener)) nodes_share_sockets = true;
+    bool is_in_run = isolation->virtual_id(listener);
+    if (is_in_run && std::none_of(own.begin(), own.end(), is_listener)) nodes_share_sockets = true;
 }
 
 inline void connect_socket(Thread& thread, Channel& socket) {

@@ -66,7 +66,7 @@ inline bool is_mapped(const Process& process, const CodeMapping& mapping) {
 inline void scan_code(Process& process) {
     enter_folders(process.host, process.container);
     auto& mappings = process.stalls.mappings;
-    std::string program = target_of(proc_path(process, "exe"));
+    std::string program = isolation->virtual_path(target_of(proc_path(process, "exe")));
     std::istringstream lines(read_file(proc_path(process, "maps")));
     for (std::string line; std::getline(lines, line);) {
         Word start, end, offset;
@@ -77,7 +77,8 @@ inline void scan_code(Process& process) {
         if (std::any_of(mappings.begin(), mappings.end(), is_same)) continue;
         std::ostringstream range;
         range << std::hex << start << '-' << end;
-        CodeMapping mapping{&code_of(program, outer_path(path)), range.str(), path, start, end, start - offset};
+        const Code& code = code_of(program, outer_path(isolation->virtual_path(path)));
+        CodeMapping mapping{&code, range.str(), path, start, end, start - offset};
         process.stalls.has_interpreter |= mapping.code->head.is_interpreter;
         if (set_breakpoints(process, mapping, true)) mappings.push_front(mapping);  // It hides an unloaded one.
     }

@@ -1,0 +1,120 @@
+// Translates the paths in system calls, and the directory listings that would show real ids or placeholders.
+#pragma once
+#include "../calls/directories.hpp"
+#include "../calls/names.hpp"
+#include "paths.hpp"
+#include "rewriting.hpp"
+
+namespace tracer {
+
+inline std::string directory_path(const Thread& thread, int descriptor) {
+    std::string link = descriptor == AT_FDCWD ? "/cwd" : "/fd/" + std::to_string(descriptor);
+    return target_of("/proc/" + std::to_string(thread.id) + link);
+}
+
+// Returns the given path if it already leads to the right file.
+inline std::string real_path_for(const Thread& thread, const std::string& given, Access access,
+                                 int directory = AT_FDCWD) {
+    if (given.empty()) return given;
+    std::string start = given[0] == '/' ? "/" : directory_path(thread, directory);
+    if (!begins_with(start, "/")) return given;  // The kernel will refuse the descriptor.
+    std::string real = paths.to_real(thread.process.host, join_path(paths.to_virtual(start), given), access);
+    return real == join_path(start, given) ? given : real;
+}
+
+inline void translate_path(Thread& thread, PathArguments places, Access access) {
+    std::string given = load_text(thread, thread.argument(places.path), PATH_MAX);
+    int directory = places.directory == no_place ? AT_FDCWD : thread.argument(places.directory);
+    std::string real = real_path_for(thread, given, access, directory);
+    if (real != given) replace_argument(thread, places.path, stage(thread, real));
+}
+
+// The kernel follows links by itself, so an absolute target is stored as a real path. readlink translates it back.
+inline void translate_link_target(Thread& thread) {
+    if (load<char>(thread, thread.argument(0)) == '/') translate_path(thread, {0}, Access::read);
+}
+
+// getcwd and readlink, whose buffer is the argument `place`. The real path may not fit there, so they get a larger one.
+inline void translate_returned_path(Thread& thread, int place) {
+    Word buffer = thread.argument(place);
+    bool is_getcwd = thread.call() == SYS_getcwd;
+    int64_t capacity = is_getcwd ? thread.argument(place + 1) : int(thread.argument(place + 1));
+    if (capacity <= 0) return;
+    std::string link = is_getcwd ? "" : load_text(thread, thread.argument(place - 1));
+    std::string folder = link == "/proc/self" || link == "/proc/thread-self" ? "/proc/" : "";
+    replace_argument(thread, place, address_for(thread, call_buffers->path));
+    replace_argument(thread, place + 1, sizeof call_buffers->path);
+    translate_result(thread, [=, &thread](int64_t size) {
+        std::string real(call_buffers->path, size - is_getcwd);
+        std::string path = paths.to_virtual(folder + real).substr(folder.size());
+        if (is_getcwd) path += '\0';
+        if (is_getcwd && int64_t(path.size()) > capacity) throw Refusal{ERANGE};
+        path = path.substr(0, capacity);
+        store_bytes(thread, buffer, path);
+        return path.size();
+    });
+}
+
+// Programs call lstat for an entry of unknown type, and that resolves a placeholder.
+inline void hide_link_types(Thread& thread) {
+    translate_result(thread, [&thread](int64_t size) {
+        Word entry = thread.argument(1), end = entry + size;
+        while (entry < end) {
+            Word type = entry + offsetof(dirent64, d_type);
+            if (load<uint8_t>(thread, type) == DT_LNK) store<uint8_t>(thread, type, DT_UNKNOWN);
+            entry += load<uint16_t>(thread, entry + offsetof(dirent64, d_reclen));
+        }
+        return size;
+    });
+}
+
+// Answers getdents64 for a folder of /proc. `renumber` converts each numeric name, or returns -1 to hide it.
+inline void list_renumbered(Thread& thread, const std::function<int(int)>& renumber) {
+    constexpr off_t first_number_position = 1024;  // Other names come first, as on Linux.
+    Descriptor directory = copy_of(thread, thread.argument(0));
+    off_t position = lseek(*directory, 0, SEEK_CUR), name_count = 0;
+    std::map<off_t, std::string> records;
+    for (auto& [hash, record] : entries_of(directory)) {
+        auto entry = value_at<dirent64>(record, 0);
+        if (is_number(entry.d_name)) {
+            int number = renumber(std::atoi(entry.d_name));
+            if (number < 0) continue;
+            std::snprintf(entry.d_name, sizeof entry.d_name, "%d", number);
+            entry.d_off = first_number_position + number;
+        } else {
+            entry.d_off = ++name_count;
+        }
+        size_t size = offsetof(dirent64, d_name) + std::strlen(entry.d_name);
+        entry.d_reclen = size + sizeof(Word) - size % sizeof(Word);
+        if (entry.d_off > position) records[entry.d_off] = bytes_of(entry).substr(0, entry.d_reclen);
+    }
+    std::string listed;
+    for (auto& [next_position, record] : records) {
+        if (listed.size() + record.size() > uint32_t(thread.argument(2))) break;
+        listed += record;
+        position = next_position;
+    }
+    lseek(*directory, position, SEEK_SET);
+    if (listed.empty() && !records.empty()) throw Refusal{EINVAL};
+    store_bytes(thread, thread.argument(1), listed);
+    answer(thread, listed.size());
+}
+
+// Returns true if it has answered getdents64. `hidden_descriptor` is left out of /proc/ID/fd.
+inline bool translate_listing(Thread& thread, int hidden_descriptor) {
+    std::string folder = directory_path(thread, thread.argument(0)), name = folder.substr(folder.rfind('/') + 1);
+    if (paths.is_private(folder)) hide_link_types(thread);
+    if (!below("/proc", folder)) return false;
+    if (name == "fd" || name == "fdinfo") {
+        list_renumbered(thread, [=](int descriptor) { return descriptor == hidden_descriptor ? -1 : descriptor; });
+        return true;
+    }
+    if (name != "proc" && name != "task") return false;
+    list_renumbered(thread, [](pid_t real_id) {
+        pid_t id = process_ids.to_virtual(real_id);
+        return id == tracer_id || process_ids.to_real(id) ? id : -1;
+    });
+    return true;
+}
+
+}  // namespace tracer

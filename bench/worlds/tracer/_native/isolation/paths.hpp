@@ -1,0 +1,125 @@
+// Maps the virtual paths of programs to real ones, and back. STATE is a temporary folder of the run.
+//
+//     /sys/nodes/n1/log   the workspace's n1/log      /tmp/lock         STATE/hosts/198.18.0.1/tmp/lock
+//     /sys/devices        STATE/sys/devices           /proc/1234/stat   the same file of the process's real id
+#pragma once
+#include "private_folders.hpp"
+#include "process_ids.hpp"
+
+namespace tracer {
+
+// The rest of a path that is in this folder: "/b" for "/a/b" in "/a", and "" for the folder itself.
+inline std::optional<std::string> below(std::string_view folder, const std::string& path) {
+    bool is_inside = begins_with(path, folder) && (path.size() == folder.size() || path[folder.size()] == '/');
+    return is_inside ? std::optional(path.substr(folder.size())) : std::nullopt;
+}
+
+// Appends a path to a folder that has no symbolic links. Only a leading ".." is resolved, since the path may have some.
+inline std::string join_path(std::string folder, std::string path) {
+    bool names_folder = path.back() == '/', is_leading = true;
+    if (folder == "/") folder.clear();
+    while (!path.empty()) {
+        std::string name = take_name(path);
+        if (name.empty() || (name == "." && !path.empty())) continue;
+        is_leading &= name == "..";
+        if (is_leading)
+            folder.erase(std::min(folder.size(), folder.rfind('/')));
+        else
+            folder += "/" + name;
+    }
+    return names_folder || folder.empty() ? folder + "/" : folder;
+}
+
+inline bool is_number(const std::string& name) {
+    return !name.empty() && name.find_first_not_of("0123456789") == std::string::npos;
+}
+
+// Converts both ids in a path such as /proc/12/task/13/stat.
+template <class Convert>
+std::string with_converted_ids(std::string path, Convert convert) {
+    size_t at = 0;
+    for (std::string_view prefix : {"/proc/", "/task/"}) {
+        if (path.compare(at, prefix.size(), prefix) != 0) break;
+        at += prefix.size();
+        std::string name = path.substr(at, path.find('/', at) - at);
+        std::string converted = is_number(name) ? std::to_string(convert(std::atoi(name.c_str()))) : name;
+        path.replace(at, name.size(), converted);
+        at += converted.size();
+    }
+    return path;
+}
+
+class Paths {
+public:
+    void create(const std::string& state_folder) {
+        workspace_ = target_of("/proc/self/cwd");
+        sys_ = state_folder + "/sys";
+        hosts_ = state_folder + "/hosts";
+        network_ = state_folder + "/net";
+        for (const std::string& folder : {sys_, hosts_, network_})
+            check(mkdir(folder.c_str(), 0755), folder + " cannot be created");
+        fill_sys_folder(sys_);
+    }
+
+    // The folder that replaces /proc/net.
+    const std::string& network_folder() const { return network_; }
+    std::string folder_of(uint32_t host) const { return hosts_ + "/" + inet_ntoa({host}); }
+    bool is_private(const std::string& real) const { return below(hosts_, real).has_value(); }
+
+    // The path must be absolute, as `join_path` returns it.
+    std::string to_real(uint32_t host, const std::string& path, Access access) {
+        if (auto rest = below(workspace, path)) return workspace_ + *rest;
+        if (below("/proc", path)) return in_proc(path, access);
+        if (owner_of_folders(host) != no_host) {
+            if (auto rest = below("/var/run", path)) return to_real(host, "/run" + *rest, access);
+            if (auto rest = below("/var/lock", path)) return to_real(host, "/run/lock" + *rest, access);
+            for (const PrivateFolder& folder : private_folders)
+                if (auto rest = below(folder.virtual_path, path))
+                    return resolve_in(folder, prepared(host, folder), *rest, access);
+        }
+        if (auto rest = below("/sys", path)) return sys_ + *rest;
+        return path;
+    }
+
+    std::string to_virtual(const std::string& path) const {
+        if (auto rest = below(sys_, path)) return "/sys" + *rest;
+        if (auto rest = below(network_, path)) return "/proc/net" + *rest;
+        for (auto& [own, virtual_path] : prepared_)
+            if (auto rest = below(own, path)) return virtual_path + *rest;
+        if (auto rest = below(workspace_, path)) return workspace + *rest;
+        return with_converted_ids(path, [](pid_t id) { return process_ids.to_virtual(id); });
+    }
+
+private:
+    std::string workspace_, sys_, hosts_, network_;
+    std::map<std::string, std::string> prepared_;  // the virtual path of each private folder that exists
+
+    std::string prepared(uint32_t host, const PrivateFolder& folder) {
+        std::string own = folder_of(host) + "/" + folder.name;
+        if (!prepared_.emplace(own, folder.virtual_path).second) return own;
+        mkdir(folder_of(host).c_str(), 0755);
+        check(mkdir(own.c_str(), 0700), own + " cannot be created");
+        if (folder.contents) chmod(own.c_str(), 01777);
+        add_placeholders(folder, to_real(no_host, folder.virtual_path, Access::read), own);
+        return own;
+    }
+
+    std::string in_proc(const std::string& path, Access access) const {
+        for (auto setting : protected_kernel_settings)
+            if (below(setting, path)) return access == Access::read ? path : throw Refusal{EROFS};
+        size_t after_process = std::min(path.find('/', std::strlen("/proc/")), path.size());
+        auto in_network = below("/proc/net", path);
+        if (!in_network) in_network = below("/net", path.substr(after_process));
+        if (in_network && !is_simulated_network_file(*in_network)) return network_ + *in_network;
+        return with_converted_ids(path, [](pid_t id) { return id == tracer_id ? getpid() : process_ids.to_real(id); });
+    }
+
+    // The handler of open replaces these (../calls/socket_tables.hpp, ../calls/proc_files.hpp).
+    static bool is_simulated_network_file(const std::string& rest) {
+        return rest == "/tcp" || rest == "/tcp6" || rest == "/unix" || (!rest.empty() && network_file(rest.substr(1)));
+    }
+};
+
+inline Paths paths;
+
+}  // namespace tracer

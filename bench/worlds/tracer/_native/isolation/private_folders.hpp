@@ -1,0 +1,89 @@
+// A server's own home and temporary folders, without mounts. They show the same files as ../temporary_folders.hpp and
+// ../home.hpp do.
+//
+// A private folder starts with a *placeholder* for each entry of the real folder: a symbolic link with a marked target.
+// When a path leads through a placeholder, it either continues at the real entry, or the placeholder is replaced by a
+// copy. For example, writing ~/.cache/x replaces `.cache` by a folder of further placeholders, and then copies `x`.
+#pragma once
+#include <sys/sendfile.h>
+
+#include "../calls/proc_files.hpp"
+
+namespace tracer {
+
+enum class Access { read, write };
+
+struct PrivateFolder {
+    std::string virtual_path, name;
+    std::optional<Contents> contents;  // none for the home
+};
+
+inline const PrivateFolder private_folders[] = {
+    {"/tmp", "tmp", Contents::temporary_files},   {"/var/tmp", "var-tmp", Contents::temporary_files},
+    {"/run", "run", Contents::runtime_files},     {"/dev/shm", "shm", Contents::shared_memory},
+    {caller_folder + "/home", "home", std::nullopt},
+};
+
+inline const std::string placeholder_mark = "/././.";
+
+// The real entry for which this path is a placeholder; empty if it is none.
+inline std::string placeholder_target(const std::string& path) {
+    std::string target = target_of(path);
+    return begins_with(target, placeholder_mark) ? target.substr(placeholder_mark.size()) : "";
+}
+
+// The real machine's sockets, pipes, runtime files and shared memory stay hidden.
+inline void add_placeholders(const PrivateFolder& folder, const std::string& real, const std::string& own) {
+    bool shows_files = !folder.contents || folder.contents == Contents::temporary_files;
+    for (const std::string& name : names_in(real)) {
+        std::string source = real + "/" + name;
+        struct stat entry;
+        if (lstat(source.c_str(), &entry) < 0) continue;
+        if (S_ISDIR(entry.st_mode) || S_ISLNK(entry.st_mode) || (S_ISREG(entry.st_mode) && shows_files))
+            std::ignore = symlink((placeholder_mark + source).c_str(), (own + "/" + name).c_str());
+    }
+}
+
+inline bool needs_copy(const PrivateFolder& folder, const std::string& name, const struct stat& entry, Access access) {
+    if (S_ISLNK(entry.st_mode)) return access == Access::write;
+    if (S_ISREG(entry.st_mode)) return access == Access::write || entry.st_size <= largest_copy;
+    return !folder.contents || (folder.contents == Contents::runtime_files && !is_lasting(name));
+}
+
+inline void copy_entry(const PrivateFolder& folder, const std::string& real, const std::string& own,
+                       const struct stat& entry) {
+    unlink(own.c_str());
+    if (S_ISLNK(entry.st_mode)) {
+        std::ignore = symlink(target_of(real).c_str(), own.c_str());
+    } else if (S_ISDIR(entry.st_mode)) {
+        mkdir(own.c_str(), entry.st_mode | S_IRWXU);
+        if (!folder.contents) add_placeholders(folder, real, own);
+    } else {
+        Descriptor source(open(real.c_str(), O_RDONLY | O_CLOEXEC));
+        Descriptor copy(open(own.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, entry.st_mode & ACCESSPERMS));
+        while (uninterrupted([&] { return sendfile(*copy, *source, nullptr, INT32_MAX); }) > 0) continue;
+    }
+    timespec times[] = {entry.st_atim, entry.st_mtim};
+    utimensat(AT_FDCWD, own.c_str(), times, AT_SYMLINK_NOFOLLOW);
+}
+
+// The real path for `rest`, such as "/a/b" or "", in the private folder that is stored at `own`.
+inline std::string resolve_in(const PrivateFolder& folder, std::string own, std::string rest, Access access) {
+    while (!rest.empty()) {
+        std::string name = rest.substr(1, rest.find('/', 1) - 1);
+        rest.erase(0, name.size() + 1);
+        own += "/" + name;
+        std::string real = placeholder_target(own);
+        if (real.empty()) continue;
+        struct stat entry;
+        if (lstat(real.c_str(), &entry) < 0)
+            unlink(own.c_str());
+        else if (needs_copy(folder, name, entry, rest.empty() ? access : Access::read))
+            copy_entry(folder, real, own, entry);
+        else
+            return real + rest;
+    }
+    return own;
+}
+
+}  // namespace tracer

@@ -1,0 +1,116 @@
+// Replaces the arguments and the result of a system call. Afterwards the program has its own registers again.
+#pragma once
+#include "../injection.hpp"
+#include "../vdso.hpp"
+
+namespace tracer {
+
+// The thread's address for a part of the shared segment. Until exec, a program has it where the tracer does.
+inline Word address_for(const Thread& thread, const void* shared) {
+    return thread.translation.is_before_exec ? Word(shared) : shared_address(shared);
+}
+
+inline void replace_argument(Thread& thread, int place, Word value) {
+    if (value == thread.argument(place)) return;
+    thread.translation.original_arguments.emplace(place, thread.argument(place));
+    thread.registers.*argument_registers[place] = value;
+    set_registers(thread, thread.registers);
+}
+
+// Only one thread runs at a time, so all threads share one buffer. A thread that has waited fills it again.
+inline void restage(const Thread& thread) {
+    thread.translation.staged_bytes.copy(call_buffers->arguments, sizeof call_buffers->arguments);
+}
+
+// Returns the address of a zero-terminated copy that the thread can read until its call ends.
+inline Word stage(Thread& thread, const std::string& bytes) {
+    std::string& staged = thread.translation.staged_bytes;
+    size_t start = staged.size(), padding = sizeof(Word) - bytes.size() % sizeof(Word);
+    if (start + bytes.size() + padding > sizeof call_buffers->arguments) throw Refusal{ENAMETOOLONG};
+    staged += bytes + std::string(padding, '\0');
+    restage(thread);
+    return address_for(thread, call_buffers->arguments + start);
+}
+
+// If the call succeeds, the program gets `translate(result)`. The function may also edit memory, or throw a Refusal.
+inline void translate_result(Thread& thread, std::function<int64_t(int64_t)> translate) {
+    thread.translation.translate_result = std::move(translate);
+    thread.translation.return_address = thread.registers.rip;
+}
+
+inline user_regs_struct current_registers(const Thread& thread) {
+    user_regs_struct registers;
+    trace(PTRACE_GETREGS, thread.id, 0, &registers);
+    return registers;
+}
+
+// Lets the kernel carry out the thread's call if that is still to be done, and returns the registers after it.
+inline user_regs_struct complete_call(Thread& thread) {
+    user_regs_struct registers = current_registers(thread);
+    bool is_pending = thread.is_entering && registers.orig_rax != no_call;
+    if (!is_pending && !thread.translation.is_in_clone) return registers;
+    run_to_call_stop(thread);
+    thread.is_entering = thread.translation.is_in_clone = false;
+    registers = current_registers(thread);
+    // If the watchdog has ended a blocked call, this stop has consumed the interrupt that the scheduler must see.
+    bool is_interrupted = int64_t(registers.rax) <= -int(Restart::if_handler_asks);
+    if (is_interrupted && thread.node().was_forced) trace(PTRACE_INTERRUPT, thread.id);
+    return registers;
+}
+
+inline void finish_rewritten_call(Thread& thread) {
+    ThreadTranslation& state = thread.translation;
+    if (state.original_arguments.empty() && !state.translate_result) return;
+    user_regs_struct registers = complete_call(thread);
+    bool has_succeeded = int64_t(registers.rax) >= 0 && registers.rip == state.return_address;
+    try {
+        if (state.translate_result && has_succeeded) registers.rax = state.translate_result(registers.rax);
+    } catch (Refusal refusal) {
+        registers.rax = -refusal.error;
+    }
+    for (auto [place, value] : state.original_arguments)
+        registers.*argument_registers[place] = thread.registers.*argument_registers[place] = value;
+    set_registers(thread, registers);
+    state.original_arguments.clear();
+    state.staged_bytes.clear();
+    state.translate_result = nullptr;
+}
+
+// Like `inject`, but also for a thread that is entering a call, and without any effect on that call.
+//
+// Such a thread makes the new call instead of its own. It then enters sched_yield, which stops it at the same point
+// of the kernel as before, and there it gets its registers back.
+inline int64_t inject_transparently(Thread& thread, Word call, std::initializer_list<Word> arguments) {
+    const user_regs_struct original = current_registers(thread);
+    if (!thread.is_entering) {
+        int64_t result = inject(thread, vdso_call_address(), call, arguments);
+        set_registers(thread, original);
+        return result;
+    }
+    Word mask, all_signals = -1;
+    trace(PTRACE_GETSIGMASK, thread.id, sizeof mask, &mask);
+    trace(PTRACE_SETSIGMASK, thread.id, sizeof all_signals, &all_signals);
+    user_regs_struct registers = original;
+    registers.orig_rax = call;
+    auto place = std::begin(argument_registers);
+    for (Word argument : arguments) registers.**place++ = argument;
+    set_registers(thread, registers);
+    run_to_call_stop(thread);
+    int64_t result = result_of(thread);
+
+    registers.rip = thread.translation.is_before_exec ? original.rip - call_length : vdso_call_address();
+    registers.orig_rax = no_call;
+    registers.rax = SYS_sched_yield;
+    set_registers(thread, registers);
+    int status;
+    do {
+        trace(PTRACE_CONT, thread.id);
+        status = next_status(thread.id);
+        if (is_ending(status)) throw Killed{};
+    } while (event_of(status) != PTRACE_EVENT_SECCOMP);
+    trace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
+    set_registers(thread, original);
+    return result;
+}
+
+}  // namespace tracer
