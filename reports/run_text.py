@@ -8,6 +8,7 @@ from splitbrain.nemesis.effects import sentence
 
 from .explain import explain
 from .record import RunRecord
+from .responses import response_lines
 from .summary import headline
 from .trace.table import story_text
 from .words import printable
@@ -19,6 +20,7 @@ def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) 
     yield from (f"  {printable(line)}" for crash in record.crashes if not crash.excuse for line in crash.traceback)
     for verdict in verdicts:
         yield from (f"  {printable(line)}" for line in explain(verdict, history, record.started_at))
+    yield from (f"  {printable(line)}" for line in response_lines(record.responses))
     if record.story is not None and record.story.sentences:
         yield from ("", "Key events:", *story_text(record.story, record.started_at))
     elif record.grade != "valid":
