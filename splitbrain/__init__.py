@@ -93,6 +93,7 @@ if TYPE_CHECKING:
     from .systems.stores.declare import store as store
     from .systems.stores.http import Http as Http
     from .systems.stores.lines import Lines as Lines
+    from .systems.stores.process import Process as Process
     from .systems.stores.redis import Redis as Redis
     from .systems.stores.responses import Response as Response
     from .systems.system import Broken as Broken
@@ -149,6 +150,7 @@ _MODULES = {
     "systems.stores.declare": ("store",),
     "systems.stores.http": ("Http",),
     "systems.stores.lines": ("Lines",),
+    "systems.stores.process": ("Process",),
     "systems.stores.redis": ("Redis",),
     "systems.stores.responses": ("Response",),
     "systems.system": ("Broken", "Bug", "Deployment", "FaultModel", "Monitor", "System", "Tolerance", "minority"),
@@ -177,6 +179,7 @@ _LATER = {
     "Command",
     "Http",
     "Lines",
+    "Process",
     "Redis",
     "Response",
     "store",

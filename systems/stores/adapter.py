@@ -14,6 +14,8 @@ from .channels import Channel, ClassChannel, CommandChannel, TcpChannel
 from .client import StoreClient
 from .command import words_of
 from .fields import Fields, FieldSettings
+from .process import Process
+from .process_channel import ProcessChannel
 from .protocol import Arguments, Kind, StoreProtocol, TcpProtocol
 
 Text: TypeAlias = str | Callable[[Site], str]
@@ -82,11 +84,15 @@ class StoreAdapter(Database):
     def connect(self, site: Site) -> StoreClient:
         fallbacks = [each.name for each in site.others if group_of(self, each).clients]
         primaries = [each.name for each in site.servers() if self.writes_to in (each.name, each.group)]
-        return StoreClient(site, fallbacks, self.kinds, self._channel, primaries)
+        client = StoreClient(site, fallbacks, self.kinds, self._channel, primaries)
+        client.reconnects = isinstance(self.client, Process)  # so that the program outlives an unknown outcome
+        return client
 
     def _channel(self, site: Site, subject: Site | None = None) -> Channel:
         if isinstance(self.client, type):
             return ClassChannel(self.client, site)
+        if isinstance(self.client, Process):
+            return ProcessChannel(self.client, self.settings, site, subject or site)
         channel = TcpChannel if isinstance(self.client, TcpProtocol) else CommandChannel
         return channel(self.client, self.settings, site, subject or site)
 

@@ -20,6 +20,8 @@ class StoreClient:
     stale read, nor write to a leader that has been replaced. If `primaries` are named, only they get writes.
     """
 
+    reconnects = False
+
     def __init__(
         self,
         site: Site,

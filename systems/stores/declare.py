@@ -15,6 +15,7 @@ from ..system import NamedWorkload, System, Tolerance
 from .adapter import CommandLine, StoreAdapter, StoreAdapterWithRoles, Text
 from .command import words_of
 from .fields import OF_ONE_SERVER, OF_OTHER_SERVERS, FieldSettings, require_known_fields
+from .process import TIMEOUT_NS, Process
 from .protocol import Arguments, Kind, StoreProtocol
 
 HEAD_START: Final = "5s"
@@ -66,7 +67,7 @@ def store(
     Args:
         command: The command that starts a server in its own empty directory, or a command for each group. The program
             and scripts are relative to the file that calls `store`.
-        client: An `Http`, `Redis`, `Lines` or `Command` object, or your own client class.
+        client: An `Http`, `Redis`, `Lines`, `Command` or `Process` object, or your own client class.
         port: The port for clients. Each server has its own address, so all use the same port.
         servers: The default number of servers.
         peer: The format of each server in `{peers}`, `{cluster}` and `{first}`.
@@ -90,7 +91,7 @@ def store(
         liveness: As for `external`.
         failover: As for `external`. Pass 0 if no server takes over from another.
         starts_within: The time that the servers have to start (by default 120 s), and then to accept a write (30 s).
-        defaults: As for `external`.
+        defaults: As for `external`. With a `Process` client, `timeout` is 10 s.
         mode: As for `external`.
     """
     source = Path(sys._getframe(1).f_globals.get("__file__", "store.py")).resolve()
@@ -130,7 +131,7 @@ def store(
         liveness=liveness,
         failover=failover,
         servers=servers,
-        defaults=defaults,
+        defaults={"timeout": TIMEOUT_NS, **defaults} if isinstance(client, Process) else defaults,
         mode=mode,
     )
     # `external` takes a lone primary or gateway for part of an application, whose runs rarely have partitions.
@@ -143,8 +144,8 @@ def _kinds_of(client: object) -> list[Kind]:
     kinds = [kind for kind, method in METHODS.items() if callable(getattr(client, method, None))]
     if not (isinstance(client, type) and "read" in kinds and "write" in kinds):
         raise UsageError(
-            f"store(): client is {client!r:.80}: pass Http(…), Redis(…), Lines(…), Command(…), or a class with the "
-            "methods read(key) and write(key, value)"
+            f"store(): client is {client!r:.80}: pass Http(…), Redis(…), Lines(…), Command(…), Process(…), or a class "
+            "with the methods read(key) and write(key, value)"
         )
     return kinds
 
@@ -220,6 +221,9 @@ def _require_valid_templates(adapter: StoreAdapter, options: Iterable[str], grou
         require_known_fields(f"files[{name!r}]", text, of_server)
         if Path(name).is_absolute() or ".." in Path(name).parts:
             raise UsageError(f"store(): the file {name} is outside the server's directory: pass a relative path")
+    if isinstance(adapter.client, Process):
+        require_known_fields("the client's command", adapter.client.command, (*of_server, "client"))
+        words_of(adapter.client.command, settings.here)
     if isinstance(adapter.client, StoreProtocol):
         for name, template in (*adapter.client.templates.items(), *getattr(adapter.client, "headers", {}).items()):
             require_known_fields(name, template, (*Arguments._fields, *of_server))

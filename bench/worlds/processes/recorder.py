@@ -32,6 +32,7 @@ class Recorder:
     def __init__(self, clock: RunClock) -> None:
         self.spans: dict[int, tuple[int, int]] = {}
         """When the adapter was called for each operation that was answered, and when it returned."""
+        self._program_exits: list[str] = []
         self._deaths: Counter[str] = Counter()
         self._asked: dict[int, str] = {}
         self._clock = clock
@@ -50,14 +51,22 @@ class Recorder:
         """Note that the process of a client has ended by itself."""
         self._deaths[client] += 1
 
+    def program_exited(self, client: str, description: str) -> None:
+        """Note that the program of a `Process` client has ended by itself."""
+        self._program_exits.append(f"{client}: {description}")
+
     @property
     def warnings(self) -> list[str]:
-        """A sentence for each client whose process has died."""
-        return [
+        """A sentence for each client whose process has died, and one for all exits of client programs."""
+        warnings = [
             f"the process of client {client} exited ({count} time{'s' * (count > 1)}): its driver may have crashed; "
             "the outcome of its operation is unknown, and a new process took over"
             for client, count in self._deaths.items()
         ]
+        if exits := self._program_exits:
+            total = f" (first of {len(exits):,} exits)" if len(exits) > 1 else ""
+            warnings.append(f"{exits[0]}; the outcome is unknown{total}")
+        return warnings
 
     def server_of(self, operation: int) -> str:
         """The server of an operation; "" if it is not known."""

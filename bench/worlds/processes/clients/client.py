@@ -19,6 +19,7 @@ from ..timers import Timers
 from .launcher import Launcher, Worker, error_of
 from .mailbox import Mailbox
 from .recall import Recall
+from .session import ProgramExited
 from .worker import Order, Place, Raised, Sending, packed
 
 
@@ -128,6 +129,8 @@ class Client:
             return
         if isinstance(answer, Raised):
             self._mailbox.add(self._explained(error_of(answer)))
+        elif isinstance(answer, ProgramExited):
+            self._recorder.program_exited(self.name, answer.description)
         elif isinstance(answer, Sending) and self._open is not None:
             self._server = answer.server
             self._recorder.sent(self._open, self._server)

@@ -5,13 +5,24 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final, Protocol, TypeAlias
+from typing import Final, NamedTuple, Protocol, TypeAlias
 
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Outcome, Value
 from splitbrain.support.units import SECOND
-from splitbrain.systems.database import Connection, Database, Dial, Refused, Site, Unknown, Unreachable, end, outcome_of
+from splitbrain.systems.database import (
+    ClientExited,
+    Connection,
+    Database,
+    Dial,
+    Refused,
+    Site,
+    Unknown,
+    Unreachable,
+    end,
+    outcome_of,
+)
 from splitbrain.systems.large_values import small_value, with_large_values
 from splitbrain.systems.stores.exchange import Exchange
 
@@ -25,6 +36,12 @@ ADVICE: Final = (
 
 Result: TypeAlias = tuple[Outcome, Value, str | None]
 """The outcome of an operation, its output and its error."""
+
+
+class ProgramExited(NamedTuple):
+    """The program of a `Process` client has ended during the open operation."""
+
+    description: str
 
 
 class Connector(Protocol):
@@ -55,6 +72,8 @@ class Session:
         self.span = (0, 0)
         self.exchanges: tuple[Exchange, ...] = ()
         """The raw requests and responses of the last operation, if the client is that of a declared store."""
+        self.client_exit = ""
+        """How the client's program ended during the last operation, if it did."""
         self.is_busy = False
         """Whether it is carrying out an operation."""
         self._connector = connector
@@ -69,6 +88,7 @@ class Session:
     def carry_out(self, op: Invocation) -> Result:
         """Raises the errors of the adapter that mean no outcome."""
         self.is_busy = True
+        self.client_exit = ""
         self.exchanges = ()
         try:
             return self._carry_out(op)
@@ -120,6 +140,8 @@ class Session:
                 self.server = self._server()
                 if not isinstance(reason, Refused):
                     self.disconnect()
+            if isinstance(reason, ClientExited):
+                self.client_exit = str(reason)
             if isinstance(reason, Unreachable):
                 self.disconnect()
                 sleep(REST)

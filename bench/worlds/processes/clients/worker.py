@@ -35,7 +35,7 @@ from ..workspace import die_with
 from .abandonment import has_leftovers, interrupt, on_interrupt
 from .line import LineReader
 from .openssl import draw_from_kernel
-from .session import Connector, Session
+from .session import Connector, ProgramExited, Session
 
 FAREWELL: Final = 0.5
 """Seconds that workers have to close their connections at the end of a run."""
@@ -178,6 +178,8 @@ def serve(
                     data, told = pickle.dumps(Idle()), ""
                 else:
                     data, told = _obey(session, request), session.server
+                    if session.client_exit:
+                        line.send(ProgramExited(session.client_exit))
             except BaseException as error:
                 data = _portable(error)
             line.send_bytes(data)

@@ -1,0 +1,35 @@
+"""The client of a declared store that is a long-lived program, usually a thin wrapper around a client library."""
+
+import re
+from dataclasses import dataclass
+from typing import ClassVar, Final
+
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
+from .protocol import StoreProtocol
+from .responses import Pattern
+
+TIMEOUT_NS: Final = 10 * SECOND
+"""The default timeout of an operation. A timeout kills the program, so a short one would hide bugs in its retries."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Process(StoreProtocol):
+    """A client for `store` that keeps `command` running, and writes each request as a line to its standard input.
+
+    The program responds on standard output with a line such as `@response OK`. Output without the `marker` is logged.
+    """
+
+    command: str
+    marker: str = "@response"
+    ok: "Pattern | None" = re.compile(r"^ok\b", re.IGNORECASE)
+    missing: Pattern = ""
+
+    has_status_codes: ClassVar[bool] = False
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        for name, given in {"command": self.command, "marker": self.marker}.items():
+            if not isinstance(given, str) or not given.strip():
+                raise UsageError(f"Process(): {name} is {given!r:.80}: pass a non-empty string")

@@ -1,0 +1,142 @@
+"""Runs the program of a `Process` client, and separates its responses from its other output."""
+
+import os
+import selectors
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from subprocess import PIPE, Popen, TimeoutExpired
+from typing import Final
+
+from splitbrain.errors import ContractError
+
+from ..database import ClientExited, Unknown
+from .channels import CHUNK, RESPONSE_SHARE, ProtocolChannel
+from .command import words_of
+from .fields import Fields
+from .process import Process
+from .responses import Response, quoted, text_of
+
+KEPT_OUTPUT_BYTES: Final = 1 << 14
+QUOTED_CHARACTERS: Final = 400
+
+
+class ProcessChannel(ProtocolChannel):
+    """Keeps the program after any response. Without one it is killed, so that no late response is misread."""
+
+    closes_after_unknown = False
+    _protocol: Process
+    _program: "_Program | None" = None
+
+    def close(self) -> None:
+        closed, self._program = self._program, None
+        if closed is not None:
+            closed.kill()
+
+    def _exchange(self, request: str) -> Response:
+        if self._program is None:
+            self._program = _Program(self._command(), self._protocol.marker)
+        try:
+            return Response(self._program.ask(request, self._site.timeout * RESPONSE_SHARE))
+        except BaseException:
+            self.close()
+            raise
+
+    def _command(self) -> list[str]:
+        """Each start gets a new `{client}`, because the library's sequence numbers begin again."""
+        fields = Fields(self._settings, self._site, quotes_paths=True, client=self._arguments.id)
+        return words_of(fields.fill(self._protocol.command), self._settings.here)
+
+
+class _Program:
+    def __init__(self, command: Sequence[str], marker: str) -> None:
+        try:
+            self._process = process = Popen(command, stdin=PIPE, stdout=PIPE, stderr=PIPE)
+        except (FileNotFoundError, PermissionError) as error:
+            raise ContractError(f"Process(): cannot run {command[0]}: {error.strerror}") from None
+        assert process.stdin is not None
+        assert process.stdout is not None
+        assert process.stderr is not None
+        self._stdin = process.stdin
+        self._pipes = selectors.PollSelector()
+        self._pipes.register(process.stdout, selectors.EVENT_READ, self._take_stdout)
+        self._pipes.register(process.stderr, selectors.EVENT_READ, self._take_stderr)
+        self._marker = marker
+        self._responses: list[str] = []
+        self._partial_line = b""
+        self._last_line = self._errors = b""
+        """The last stray line of standard output, and the end of standard error, since the last response."""
+
+    def ask(self, request: str, seconds: float) -> str:
+        """Return the response. Raises Unknown if the program exits or does not respond in time."""
+        deadline = time.monotonic() + seconds
+        self._read(0)
+        self._require_no_response()
+        with suppress(BrokenPipeError):  # Its output will say why it has ended.
+            self._stdin.write(f"{request}\n".encode())
+            self._stdin.flush()
+        while not self._responses:
+            seconds_left = deadline - time.monotonic()
+            if seconds_left <= 0 or not self._pipes.get_map():
+                raise self._failure(request, max(0, seconds_left))
+            self._read(seconds_left)
+        response = self._responses.pop(0)
+        self._require_no_response()
+        self._last_line = self._errors = b""
+        return response
+
+    def kill(self) -> None:
+        with suppress(BrokenPipeError), self._process:
+            self._process.kill()
+
+    def _read(self, seconds: float) -> None:
+        for pipe, _ in self._pipes.select(seconds):
+            if data := os.read(pipe.fd, CHUNK):
+                pipe.data(data)
+            else:
+                self._pipes.unregister(pipe.fd)
+
+    def _take_stdout(self, data: bytes) -> None:
+        """The marker may be in the middle of a line, because a library's output need not end with a newline."""
+        *lines, self._partial_line = (self._partial_line + data).split(b"\n")
+        for line in lines:
+            stray, marker, response = line.partition(self._marker.encode())
+            if stray:
+                self._last_line = stray
+                _log(stray + b"\n")
+            if marker:
+                self._responses.append(text_of(response))
+
+    def _take_stderr(self, data: bytes) -> None:
+        self._errors = (self._errors + data)[-KEPT_OUTPUT_BYTES:]
+        _log(data)
+
+    def _require_no_response(self) -> None:
+        """A surplus response would be mistaken for that of the next request, and could cause a false violation."""
+        if self._responses:
+            raise ContractError(
+                f"Process(): the client printed the extra response {quoted(self._responses[0])}: print "
+                f"{self._marker} once per request, or pass a `marker` that its other output never contains"
+            )
+
+    def _failure(self, request: str, seconds_left: float) -> Unknown:
+        output = _excerpt(self._errors or self._partial_line or self._last_line)
+        printed = f"; it printed {output!r}" if output else ""
+        try:
+            code = self._process.wait(seconds_left)
+        except TimeoutExpired:
+            return Unknown(f"no {self._marker} line from the client process for {quoted(request)}: timed out{printed}")
+        ending = f"exited with code {code}" if code >= 0 else f"was killed by signal {-code}"
+        return ClientExited(f"the client process {ending} during {quoted(request)}{printed}")
+
+
+def _excerpt(output: bytes) -> str:
+    """Keep both ends: Go and Java print the error before its stack trace, and Python after it."""
+    text, half = " ".join(text_of(output).split()), QUOTED_CHARACTERS // 2
+    return text if len(text) <= QUOTED_CHARACTERS else f"{text[:half]} … {text[-half:]}"
+
+
+def _log(output: bytes) -> None:
+    sys.stderr.write(output.decode(errors="replace"))
+    sys.stderr.flush()

@@ -1,0 +1,84 @@
+"""The `Process` client, with shell scripts as its programs."""
+
+import shlex
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from dataclasses import replace
+
+import pytest
+from store_clients import Client, site_of
+
+from splitbrain import SECOND, ContractError, Process, Unknown, UsageError, store
+
+PROCESS = Process(command="clerk", write="put {key} {value}", read="get {key}")
+Start = Callable[[str], Client]
+
+
+def scripted(body: str) -> Process:
+    """Runs `body` for each request. `$n` counts the requests since the program's start."""
+    script = f"while read verb key value; do n=$((n + 1)); {body}; done"
+    return replace(PROCESS, command=shlex.join(["sh", "-c", script]))
+
+
+@pytest.fixture
+def start() -> Iterator[Start]:
+    with ExitStack() as stack:
+        yield lambda body: stack.enter_context(closing(Client(scripted(body), dial=None)))
+
+
+@pytest.mark.parametrize(
+    "noise",
+    ["echo 7; echo OK", "printf 'no newline'", r"printf '\377\n'", "echo @response 7 >&2", "seq 30000; seq 30000 >&2"],
+)
+def test_stray_output_is_not_a_response(noise: str, start: Start) -> None:
+    client = start(f"{noise}; echo @response $n; {noise}")
+    assert [client("read") for _ in range(3)] == [1, 2, 3]
+
+
+def test_stray_output_is_logged(start: Start, capsys: pytest.CaptureFixture[str]) -> None:
+    assert start("echo retrying; echo @response")("read") is None
+    assert capsys.readouterr().err == "retrying\n"
+
+
+def test_the_program_survives_any_complete_response(start: Start) -> None:
+    client = start("[ $verb = put ] && echo @response $key || echo @response $n")
+    assert [client("write", 1, key) for key in ("OK", "ErrMaybe", "NOT_OK")] == [None, Unknown, Unknown]
+    assert client("read") == 4
+
+
+@pytest.mark.parametrize(("ending", "words"), [("exit 2", "exited with code 2"), ("kill -9 $$", "killed by signal 9")])
+def test_an_exit_is_an_unknown_outcome_with_the_error_output(ending: str, words: str, start: Start) -> None:
+    client = start(f"if [ $verb = put ]; then echo panic >&2; seq 500 >&2; {ending}; fi; echo @response {{client}}")
+    first_id = client("read")
+    assert client("write", 1) is Unknown
+    assert all(part in client.error for part in (words, "panic 1 2", "499 500"))
+    assert client("read") not in (first_id, Unknown)
+
+
+def test_a_timeout_replaces_the_program() -> None:
+    """The program would deliver its late response as soon as the next request arrived."""
+    process = scripted("read next; echo @response 1")
+    client = Client(process, dial=None)
+    client.connection = store("kvd", port=7000, client=process).database.connect(replace(site_of(), timeout=0.05))
+    assert [client("read"), client("read")] == [Unknown, Unknown]
+
+
+def test_an_extra_response_stops_the_run(start: Start) -> None:
+    with pytest.raises(ContractError, match="extra response '2'"):
+        start(r"printf '@response 1\n@response 2\n'")("read")
+
+
+def test_a_missing_program_is_named() -> None:
+    with pytest.raises(ContractError, match=r"cannot run .*/clerk"):
+        Client(replace(PROCESS, command="./clerk"), dial=None)("read")
+
+
+@pytest.mark.parametrize("wrong", [{"command": ""}, {"command": "clerk {key}"}, {"command": "a | b"}, {"marker": ""}])
+def test_a_malformed_declaration_is_refused(wrong: dict[str, str]) -> None:
+    with pytest.raises(UsageError):
+        store("kvd", port=7000, client=replace(PROCESS, **wrong))
+
+
+def test_the_default_timeout_leaves_room_for_retries() -> None:
+    assert store("kvd", port=7000, client=PROCESS).defaults["timeout"] == 10 * SECOND
+    assert store("kvd", port=7000, client=PROCESS, defaults={"timeout": SECOND}).defaults["timeout"] == SECOND
