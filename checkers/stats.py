@@ -41,10 +41,13 @@ def vacuous(history: History) -> str | None:
 
 
 def commonest_errors(operations: Sequence[Operation]) -> str:
-    """The end of a verdict's sentence, such as `; errors: 31 × "database is locked", 4 × "no response within 1 s"`.
+    """The end of a verdict's sentence, such as `; errors: 31 × "database is locked"`."""
+    errors = frequent_errors(operations)
+    return errors and ERRORS + errors
 
-    It has the three commonest errors. It is "" if fewer than a tenth of the operations did not succeed.
-    """
+
+def frequent_errors(operations: Sequence[Operation]) -> str:
+    """List the three most common errors. Return "" if fewer than a tenth of the operations did not succeed."""
     failed = [each for each in operations if each.outcome != "ok"]
     if 10 * len(failed) < len(operations):
         return ""
@@ -52,8 +55,7 @@ def commonest_errors(operations: Sequence[Operation]) -> str:
     for error, number in Counter(each.error for each in failed if each.error).items():
         kinds[re.sub(PARTICULAR, "…", error)][error] += number
     counts = Counter({next(iter(texts)) if len(texts) == 1 else kind: texts.total() for kind, texts in kinds.items()})
-    named = ", ".join(f'{number:,} × "{_short(error)}"' for error, number in counts.most_common(3))
-    return named and ERRORS + named
+    return ", ".join(f'{number:,} × "{_short(error)}"' for error, number in counts.most_common(3))
 
 
 def displayed_error(error: str) -> str:
@@ -62,6 +64,8 @@ def displayed_error(error: str) -> str:
     >>> displayed_error("no answer within 0.25473 s")
     'no response within 0.255 s'
     """
+    if error == "no answer within … s":  # Timeouts of different lengths were counted together.
+        return "no response before the timeout"
     found = re.fullmatch(r"no answer within (\d{1,3}\.\d+) s", error)
     if found:
         return f"no response within {float(found[1]):.3g} s"

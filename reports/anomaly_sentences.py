@@ -98,7 +98,8 @@ def _read_before_write(case: Case) -> Iterator[str]:
             first = min(attempts, key=lambda attempt: attempt.call)
             which = "the only operation" if len(attempts) == 1 else "the first operation"
             others = ", excluding failed ones," * (len(attempts) < len(tried))
-            yield f"{found}, but {which} that {verb}{others} was not invoked until {case.clock.at(first.invoked)}"
+            invoked = case.clock.at(first.invoked) or "later"
+            yield f"{found}, but {which} that {verb}{others} was not invoked until {invoked}"
 
 
 def _overwritten(case: Case) -> Iterator[str]:
@@ -308,10 +309,10 @@ def _did(case: Case, operation: Operation) -> str:
         return f"process {operation.process}'s {asked} returned {got}{_at(case, operation)}"
     what = f"{_of_key(case, ' ', ' =')} {show(seen.value, 40)}"
     verb = "read" if operation.f in ("read", "get") else "observed"
-    replaced = left(operation) if operation.f == "cas" else None
-    if replaced is not None:
-        verb, what = "replaced", f"{what} with {show(replaced.value, 40)}"
-    elif operation.f == "append":
+    if operation.f == "cas" and left(operation) is not None:
+        asked = f"{request(operation, 40)}{_of_key(case, ' on ')}"
+        return f"process {operation.process}'s {asked} succeeded{_at(case, operation)}"
+    if operation.f == "append":
         verb = f"appended {show(operation.input, 40)} and got"
     return f"process {operation.process} {verb}{what}{_at(case, operation)}"
 

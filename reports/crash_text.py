@@ -1,29 +1,26 @@
-"""Takes apart the message of a crash, which is stored as one line with the end of the server's log in it."""
+"""Quotes the end of a server's log in the message of its crash."""
 
 import re
+from collections.abc import Sequence
 from typing import Final
 
 FATAL_LEVEL: Final = re.compile(r'(?<![\w-])(FATAL\b|PANIC\b|(?i:fatal[:\]])|(?<=[="])fatal\b).*')
 """A log line from its level on, if that level is fatal: `FATAL …`, `[fatal] …`, `level=fatal …`."""
 
-_SEPARATOR: Final = " | "
 _EXCEPTION: Final = re.compile(r"^[\w.$]*(Error|Exception)(:|$)|\bwhat\(\): |^(panic|fatal error): ")
 _FATAL: Final = re.compile(r"\b(fatal|panic\w*|critical|error|exception|assert\w*|failed|corrupt\w*)\b", re.IGNORECASE)
 
 
-def split_log(message: str) -> tuple[str, list[str]]:
-    """The message without its log, and the lines of that log. A single line stays in the message."""
-    ending, _, log = message.partition(": ")
-    return (f"{ending}:", log.split(_SEPARATOR)) if _SEPARATOR in log else (message, [])
+def quoted_log(lines: Sequence[str]) -> str:
+    return " | ".join(lines)
 
 
-def with_fatal_line(message: str) -> str:
-    """The message with one line of its log: the last exception, fatal error, other error or line, in this order.
+def with_fatal_line(message: str, log: Sequence[str]) -> str:
+    """Replace the quoted log with one line: the last exception, fatal error, other error or line, in this order.
 
-    >>> with_fatal_line('n1 exited unexpectedly, with code 1: File "a.py", line 7 | seek(n) | OSError: Invalid')
-    'n1 exited unexpectedly, with code 1: OSError: Invalid'
+    >>> with_fatal_line("n1 exited: OSError: full | closing", ["OSError: full", "closing"])
+    'n1 exited: OSError: full'
     """
-    ending, lines = split_log(message)
-    matches = ([*filter(pattern.search, lines)] for pattern in (_EXCEPTION, FATAL_LEVEL, _FATAL))
-    errors = next(filter(None, matches), lines)
-    return f"{ending} {errors[-1]}" if errors else message
+    matches = ([*filter(pattern.search, log)] for pattern in (_EXCEPTION, FATAL_LEVEL, _FATAL))
+    errors = next(filter(None, matches), log)
+    return message.replace(quoted_log(log), errors[-1]) if errors else message

@@ -1,62 +1,72 @@
-"""The few lines that the terminal shows of one run by default: one counterexample, its key events, and the verdict."""
+"""The default terminal output of one run: its key events, one verdict, and the labelled facts below that verdict."""
 
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Iterator, Sequence
 from typing import Final
+
+from msgspec.structs import replace
 
 from splitbrain.checkers.anomaly_names import anomaly_name
 
-from .crash_text import with_fatal_line
 from .names import verdict_label
-from .record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, Finding, RunRecord
-from .story import Story
-from .summary import TONES, Line, finding_lines, headline, place_lines, violation_lines
+from .record import COMMAND_LABELS, EXACT_REPLAY, SAME_SEED, RunRecord, Size
+from .story import Story, TableRow
+from .summary import TONES, Line, evidence_lines, finding_lines, headline, place_lines, raw_response_lines
+from .trace.rows import Cells
 from .trace.table import conclusion_lines, state_lines, table_lines
-from .violation import HANDOUT, Violation
-from .words import clipped, counted, either, plain
+from .violation import Violation
+from .words import counted, plain
 
-PASS_ROWS: Final = 5
-FAILURE_ROWS: Final = 24
-"""The rows of the screen for a run that passed, and for any other run. One more row says that it is running."""
-SHORT: Final = 5
-"""Evidence of so few lines is never cut."""
-
-Rows = Callable[[Line], int]
-"""The number of rows that a line takes on the screen."""
+MOST_EVIDENCE_LINES: Final = 12
+LABEL_WIDTH: Final = len("Reproduce:  ")
 
 
 def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
-    """The grade of a run, with the kind of its violation or else the reason for the grade."""
+    """Return the verdict with its reason, such as `INVALID  stale read on x: expected 1, got null`."""
     if violation is None:
         return headline(record)
-    if violation.kind == "invariant":
-        reason = violation.heading + ("" if violation.found_by == HANDOUT else " broken")
-    elif violation.kind == "check":
-        reason = f"{violation.heading} failed"
-    elif violation.kind in ("crash", "checker", "liveness"):
-        title = with_fatal_line(violation.title) if violation.kind == "crash" else violation.title
-        reason = clipped(plain(title.partition("; ")[0], 1_000), 160)
-    else:
-        reason = violation.heading + ("" if violation.key is None else f" on key {violation.key}")
-        is_named = violation.found_by == "linearizable" and violation.kind != "not linearizable"
-        reason = f"not linearizable: {reason}" if is_named else reason
+    reason = violation.mismatch or plain(violation.title, 1_000)
+    text = reason if violation.kind == "crash" else f"{violation.label}: {reason}"
+    return Line(f"{verdict_label(record.grade)}  {text}", TONES[record.grade], verdict=True)
+
+
+def failure_name(violation: Violation) -> str:
+    """Return the name under which campaigns list the failure, or "" if the verdict already has it."""
     name = anomaly_name(violation.name)
-    if name not in reason:  # Campaigns and reports know the failure by this name.
-        reason += f" [{name}]"
-    return Line(f"{verdict_label(record.grade)}  {reason}", TONES[record.grade], verdict=True)
+    return "" if name in violation.label else name
 
 
-def pass_lines(record: RunRecord) -> list[Line]:
-    """The verdict of a valid run, with what the run has tested on a line of its own."""
-    verdict, _, tested = headline(record).text.partition("; ")
-    first = Line(verdict, "good", verdict=True)
-    return [first, Line(f"  {tested}")] if tested else [first]
+def pass_lines(record: RunRecord, operations: int) -> list[Line]:
+    """Return the verdict of a valid run, what it tested, and its caveats."""
+    if not record.summary or record.tested is None:  # Releases up to 0.8 stored only one long sentence.
+        return [headline(record)]
+    facts = [record.tested.summary]
+    if unsuccessful := operations - record.tested.succeeded:
+        facts.append(f"{counted(unsuccessful, 'operation')} failed or timed out")
+    return [
+        Line(f"{verdict_label(record.grade)}  {record.summary}", "good", verdict=True),
+        *(Line(f"  {text}") for text in (*facts, *record.notes)),
+        *(Line(f"  caveat: {caveat.text}", "unsure") for caveat in record.caveats),
+    ]
 
 
-def key_change(original: Violation | None, shrunk: Violation) -> str:
-    """A remark if the shrunk run fails on a different key than the run whose verdict was already printed."""
-    if original is None or None in (original.key, shrunk.key) or original.key == shrunk.key:
-        return ""
-    return f" (now on key {shrunk.key}, originally {original.key})"
+def failure_facts(record: RunRecord, violation: Violation) -> list[Line]:
+    """Return the indented lines below the verdict of a failure, such as its required faults."""
+    lines = [Line(plain(note, 1_000)) for note in record.liveness.notes] if violation.kind == "liveness" else []
+    if violation.kind != "crash" and (name := failure_name(violation)):
+        lines.append(Line(f"Failure name: {name}"))
+    lines += conclusion_lines(record.story) if record.story else []
+    lines += place_lines(record)
+    return [replace(line, text=f"  {line.text}") for line in lines]
+
+
+def shrinking_line(small: Size, original: Size, violation: Violation, original_violation: Violation | None) -> Line:
+    text = f"  Shrunk from {counted(original.operations, 'operation')} to {small.operations:,}"
+    if small.faults != original.faults:
+        text += f", and from {counted(original.faults, 'fault')} to {small.faults:,}"
+    original_key = original_violation.key if original_violation else None
+    if None not in (original_key, violation.key) and original_key != violation.key:
+        text += f"; the original run failed on key {original_key}"
+    return Line(text, "dim")
 
 
 def subject(record: RunRecord) -> str:
@@ -69,78 +79,57 @@ def subject(record: RunRecord) -> str:
     )
 
 
-def again_lines(record: RunRecord, original: RunRecord | None = None) -> list[Line]:
-    """The command that reruns the displayed run, and that of the `original` run from which it was shrunk."""
+def command_line(label: str, command: str) -> Line:
+    """Return a command or a path after its label. Such lines are aligned, and never wrapped."""
+    return Line(f"{label}: ".ljust(LABEL_WIDTH) + command, "command")
+
+
+def again_lines(record: RunRecord) -> list[Line]:
+    """Return the command that reruns the run."""
     if not record.command:
         return []
     if record.grade == "valid":
-        label = "Reproduce" if record.again in (EXACT_REPLAY, SAME_SEED) else "Run again"
-        return [Line(f"{label}: {record.command}", "command")]
-    before = [] if original is None else [Line(f"Original: {original.command}", "command")]
+        return [command_line("Reproduce" if record.again in (EXACT_REPLAY, SAME_SEED) else "Run again", record.command)]
     if record.again in COMMAND_LABELS:
-        return [Line(f"{record.command_label}: {record.command}", "command"), *before]
-    return [Line(f"{record.command_label}:", "dim"), Line(f"  {record.command}", "command"), *before]
+        return [command_line(record.command_label, record.command)]
+    return [Line(f"{record.command_label}:", "dim"), Line(f"  {record.command}", "command")]
 
 
-def warning_lines(warnings: Sequence[str], room: int, rows: Rows) -> list[Line]:
-    """As many warnings as fit into `room` rows, and the number of the others."""
-    lines = [Line(f"warning: {plain(text, 1_000)}", "unsure") for text in warnings]
-    for kept in range(len(lines), 0, -1):
-        shown = [*lines[:kept], *_more_warnings(len(lines) - kept, "more warning")]
-        if sum(map(rows, shown)) <= room:
-            return shown
-    return _more_warnings(len(lines), "warning")
-
-
-def counterexample(record: RunRecord, violation: Violation, room: int, rows: Rows, width: int) -> list[Line]:
-    """A violation, the table of its key events and the conclusions, in `room` rows if that is possible.
-
-    The table replaces the evidence of a wrong response on one key. Other evidence is cut from its
-    start, but the wrong response and the operation that it contradicts always stay.
-    """
+def counterexample(record: RunRecord, violation: Violation, width: int) -> list[Line]:
+    """Return the lines above the verdict: the key events, and a traceback or proof if they do not replace it."""
     story = record.story or Story(sentences=())
-    first, *evidence = violation_lines(violation)
-    if (violation.allowed or violation.key is not None) and any(step.is_failure for step in story.sentences):
-        evidence = []
-        if set(violation.allowed) - {"true", "false"}:  # The result of a conditional write says little by itself.
-            first = Line(_expected_and_actual(violation), "bad")
-    described = zip(record.findings, finding_lines(record), strict=True)
-    others = [(finding, line) for finding, line in described if violation.sentence not in line.text][:1]
-    findings = [line for _, line in others]
-    conclusions = [*place_lines(record), *conclusion_lines(story)]
-    table = [*table_lines(story.main_rows, record.started_at, width), *state_lines(story, width)]
-    evidence = _shortened(
-        evidence, violation.crux, room - sum(map(rows, (first, *findings, *conclusions, *table))), rows
-    )
-    unlisted = (line for finding, line in others if not _is_listed(finding, table))
-    return [first, *evidence, *table, *unlisted, *conclusions]
+    rows = [_without_message(row, violation) for row in story.main_rows]
+    lines = [*table_lines(rows, record.started_at, width), *state_lines(story, width)]
+    lines += _unlisted_finding(record, violation, rows)
+    lines += raw_response_lines(record)
+    is_about_one_value = bool(violation.allowed) or violation.key is not None
+    if is_about_one_value and any(row.is_failure for row in rows):
+        return lines
+    evidence = _shortened(list(evidence_lines(violation)), violation.crux)
+    return [*lines, Line(""), *evidence] if lines and evidence else lines + evidence
 
 
-def _is_listed(finding: Finding, table: Sequence[Line]) -> bool:
-    """Whether a row shows the finding in full. A narrow table cuts it off."""
-    return any(finding.title in row.text and finding.sentence in row.text for row in table)
+def _without_message(row: TableRow, violation: Violation) -> TableRow:
+    """The verdict has the message of a crash or a violation, so its row only marks when it happened."""
+    if row.is_failure and row.kind in ("crash", "violation"):
+        return replace(row, cells=Cells(row.cells.place, violation.label))
+    return row
 
 
-def _expected_and_actual(violation: Violation) -> str:
-    """For example `Stale read on x: expected 1, got null`."""
-    anomaly = violation.heading[:1].upper() + violation.heading[1:]
-    where = "" if violation.key is None else f" on {violation.key}"
-    return f"{anomaly}{where}: expected {either(violation.allowed)}, got {violation.response}"
+def _unlisted_finding(record: RunRecord, violation: Violation, rows: Sequence[TableRow]) -> Iterator[Line]:
+    """Yield the first broken invariant that neither the verdict nor the table shows."""
+    for finding, line in zip(record.findings, finding_lines(record), strict=True):
+        is_listed = any(row.kind == "violation" and row.time == finding.time and not row.is_failure for row in rows)
+        if finding.monitor != violation.found_by and not is_listed:
+            yield line
+            return
 
 
-def _shortened(evidence: list[Line], crux: Sequence[int], room: int, rows: Rows) -> list[Line]:
-    spare = [place for place in range(len(evidence)) if place not in crux] if len(evidence) > SHORT else []
-    for cut in range(max(0, len(spare) - room), len(spare)):
-        if sum(map(rows, lines := _without(evidence, set(spare[:cut])))) <= room:
-            return lines
-    return _without(evidence, set(spare))
-
-
-def _without(lines: Sequence[Line], cut: Set[int]) -> list[Line]:
-    """The lines that are not cut, after one that counts the others."""
-    kept = [line for place, line in enumerate(lines) if place not in cut]
-    return [Line(f"  … {counted(len(cut), 'more line')} in the report", "dim"), *kept] if cut else kept
-
-
-def _more_warnings(count: int, noun: str) -> list[Line]:
-    return [Line(f"{counted(count, noun)}: see the report, or run with -v", "unsure")] if count else []
+def _shortened(evidence: list[Line], crux: Sequence[int]) -> list[Line]:
+    """Cut long evidence from its start, but keep the wrong response and the operation that it contradicts."""
+    excess = len(evidence) - MOST_EVIDENCE_LINES
+    if excess <= 1:
+        return evidence
+    cut = [position for position in range(len(evidence)) if position not in crux][:excess]
+    kept = [line for position, line in enumerate(evidence) if position not in cut]
+    return [Line(f"  … {counted(len(cut), 'more line')} in the report", "dim"), *kept]

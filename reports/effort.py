@@ -42,13 +42,16 @@ class Efforts:
         runs = self.runs
         tried = f"{len(sites.tried):,} of {counted(len(sites.seen), 'crash point')}"
         stopped = f"stopped servers at {tried}" if sites.seen else "saw no file changes"
-        sizes = ", ".join(f"{walks:,} with {servers} servers" for servers, walks in sorted(self.with_servers.items()))
+        sizes = ", ".join(
+            f"{walks:,} of them used {servers} servers" for servers, walks in sorted(self.with_servers.items())
+        )
         larger = f" ({sizes})" if sizes else ""
         stall_points = counted(len(sites.stalled), "location")
-        churn_runs = counted(runs["walk"], "quorum churn run")
+        churn_runs = counted(runs["walk"], "run")
+        churn = f"changed which servers form the majority, {counted(self.scenes, 'time')} in all{larger}"
         parts: dict[RunKind, str] = {
             "aimed": f"{counted(runs['aimed'], 'crash-point run')} {stopped}",
-            "walk": f"{churn_runs}{larger} made {counted(self.scenes, 'majority change')}",
+            "walk": f"{churn_runs} {churn}",
             "stall": f"{counted(runs['stall'], 'run')} suspended threads at {stall_points}",
             "drawn": f"{counted(runs['drawn'], 'run')} had random faults",
         }

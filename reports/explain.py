@@ -14,6 +14,7 @@ from splitbrain.checkers.linearizability.evidence.other_keys import ANOTHER_KEY,
 from splitbrain.checkers.models.model import UNNAMED
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
+from splitbrain.histories.labels import Labels
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.selection import concerning
 
@@ -85,6 +86,8 @@ class Explanation:
     steps: tuple[str, ...] = ()
     cycle: str = ""
     later: int = 0
+    title: str = ""
+    """The headline without times, if it has any."""
 
     def lines(self) -> tuple[str, ...]:
         """The explanation as aligned plain text, the sentence first."""
@@ -176,6 +179,7 @@ def _with_clients(words: Explanation, names: Mapping[int, str]) -> Explanation:
     return replace(
         words,
         headline=renamed(words.headline, names),
+        title=renamed(words.title, names),
         steps=tuple(renamed(step, names) for step in words.steps),
         rows=tuple(replace(row, client=renamed(row.client, names)) for row in words.rows),
     )
@@ -242,10 +246,12 @@ def _explanation(
     case = Case(
         evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, sentence, evidence.answers
     )
+    case = replace(case, has_tags=has_tags, refusals=refusals, elsewhere=elsewhere)
     words = Explanation(
         anomaly=evidence.anomaly,
         key=name(evidence.key),
-        headline=headline(replace(case, has_tags=has_tags, refusals=refusals, elsewhere=elsewhere)),
+        headline=headline(case),
+        title=headline(replace(case, clock=TimeFormat(labels=Labels(times="none")))),
         rows=tuple(_row(each, evidence, fine, remark=remarks.get(each, "")) for each in listed),
         omitted=shown.start,
         later=max(0, len(operations) - shown.stop),
@@ -256,7 +262,8 @@ def _explanation(
         return words
     if evidence.anomaly == UNNAMED or not evidence.is_proof:
         when = sentence.when(culprit.completed)
-        words = replace(words, headline=stuck_headline(evidence, evidence.stuck, culprit, when))
+        title = stuck_headline(evidence, evidence.stuck, culprit, "")
+        words = replace(words, headline=stuck_headline(evidence, evidence.stuck, culprit, when), title=title)
     as_recorded = replace(evidence, optional=frozenset(), relaxed=())
     near = (recorded.get(each.index, each) for each in evidence.stuck.operations)
     rows = tuple(replace(_row(each, as_recorded, fine), name=f"operation {each.index}") for each in near)

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, Protocol
 
-from splitbrain.checkers.stats import ERRORS
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
@@ -120,7 +119,7 @@ def failures_of(run: Graded) -> Iterator[Failure]:
     liveness = record.liveness
     if liveness.promised and not liveness.met:
         time = record.ended_at if liveness.since is None else liveness.since
-        words = alike(_first(liveness.sentence))
+        words = alike(legacy.first_clause(liveness.sentence))
         yield Failure("liveness", Origin(LIVENESS, liveness.reason), LIVENESS, time, f"liveness: {words}")
 
 
@@ -155,8 +154,8 @@ def cause(run: Graded) -> str:
     if sign := first_sign(run):
         return sign.cause
     if record.grade == "unknown" and "lost-assertions" in record.doubts:
-        return f"unknown: {_first(record.sentence)}"
-    return "" if record.grade == "valid" else f"{record.grade}: {alike(record.sentence.partition(ERRORS)[0])}"
+        return f"unknown: {legacy.first_clause(record.sentence)}"
+    return "" if record.grade == "valid" else f"{record.grade}: {alike(legacy.without_errors(record.sentence))}"
 
 
 def cause_formerly(run: Graded) -> str:
@@ -185,7 +184,7 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
         findings = verdict.details.get("findings")
         first = findings[0] if isinstance(findings, list) and findings else None
         anomaly = alike(str(first.get("anomaly", ""))) if isinstance(first, dict) else ""
-        reason, operation = anomaly or alike(_first(verdict.reason)), ""
+        reason, operation = anomaly or alike(legacy.first_clause(verdict.reason)), ""
     answers = (each.completed or each.invoked for each in (evidence.operations if evidence else ()))
     time = max(answers, default=run.record.ended_at)
     words = f"{verdict.checker}: {reason}{_shown_by(operation)}"
@@ -214,11 +213,6 @@ def _of_finding(finding: Finding) -> Failure:
 
 def _without_gaps(text: str) -> str:
     return " ".join(text.replace("…", "").split()).strip(": ")
-
-
-def _first(sentence: str) -> str:
-    """The first thing that a sentence says."""
-    return sentence.partition("; ")[0]
 
 
 def _shown_by(operation: str) -> str:

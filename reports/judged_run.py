@@ -13,6 +13,7 @@ from .record import Finding, RunRecord, Size
 from .server_record import ServerRecord
 from .trace.schema import Trace
 from .violation import Violation, violation_of
+from .words import counted
 
 
 @dataclass(frozen=True)
@@ -54,11 +55,12 @@ class JudgedRun:
 
 
 def reduction(small: Size, recorded: Size) -> str:
-    """Compares the sizes of two runs: `operations 118 → 4, faults 21 → 1`, and the servers if there are fewer."""
+    """Compares the sizes of two runs: `operations 118 → 4, faults 21 → 1`."""
     counts = {"operations": (recorded.operations, small.operations), "faults": (recorded.faults, small.faults)}
-    if small.servers != recorded.servers:
-        counts["servers"] = recorded.servers, small.servers
-    return ", ".join(f"{noun} {before:,} → {now:,}" for noun, (before, now) in counts.items())
+    text = ", ".join(f"{noun} {before:,} → {now:,}" for noun, (before, now) in counts.items())
+    # The total would differ from the option `servers` in a system with several groups or a view service.
+    removed = recorded.servers - small.servers
+    return f"{text}, {counted(removed, 'server')} removed" if removed > 0 else text
 
 
 def shrinkage(small: Size, recorded: Size) -> str:

@@ -1,7 +1,8 @@
 """Derives origins, names and states from the sentences that releases up to 0.7 stored instead of fields.
 
 This is the only module that parses Splitbrain's own failure messages. Its patterns describe released files, so they
-must not follow later changes of wording. `released_wording` is the exception: it translates current messages.
+must not follow later changes of wording. The exceptions are `released_wording`, `first_clause` and `without_errors`,
+which translate current messages into the released text of histories and causes.
 """
 
 import re
@@ -33,6 +34,8 @@ _DOUBTS_IN_WARNINGS: Final[Mapping["Doubt", str]] = {
     "control-pending": "the search had skipped time or chosen larger sizes",
     "partial-workload": "this trial has only some of the requests",
 }
+_AT: Final = r"at (?:[\d.]+ s\b|(?:time|event) -?\d+(?:\.\d+)?|\d\d:[\d:]+\.\d+)"
+_TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
 _CRASH_PHRASES: Final = (
     (r"exited unexpectedly(?=(?: at \S+ s)?,? with code )", "ended by itself"),
     (r"before it responded to (?=\w+: )", "before it had answered "),
@@ -57,6 +60,23 @@ def states_of(sentence: str, warnings: Sequence[str]) -> dict[str, tuple[str, ..
     doubts += [doubt for doubt, start in _DOUBTS_IN_WARNINGS.items() for each in warnings if each.startswith(start)]
     ignored = tuple(each for each in warnings if each.startswith("excused: "))
     return {"doubts": tuple(doubts), "ignored": ignored}
+
+
+def violation_title(sentence: str) -> str:
+    """The title of a violation that a release up to 0.8 stored: its sentence without times."""
+    if re.match(r"T\d+ comes before", sentence):
+        return f"the transactions form a cycle: {sentence}"
+    return _TIMES.sub(lambda found: found[1] or "", sentence)
+
+
+def first_clause(sentence: str) -> str:
+    """The part of a message that causes contain. Users' `known` patterns match causes, so this must not change."""
+    return sentence.partition("; ")[0]
+
+
+def without_errors(sentence: str) -> str:
+    """The part of an inconclusive run's verdict that its cause contains."""
+    return sentence.partition("; errors: ")[0]
 
 
 def server_count(facts: Mapping[str, str]) -> int:

@@ -91,6 +91,9 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
     """None in runs that releases up to 0.7 stored."""
     server: str = ""
     """The server that did not start again, for a crash without a `node`."""
+    summary: str = ""
+    """The sentence without its time, and with only the fatal line of the `log`."""
+    log: tuple[str, ...] = ()
 
 
 class Liveness(msgspec.Struct, frozen=True, kw_only=True):
@@ -106,6 +109,9 @@ class Liveness(msgspec.Struct, frozen=True, kw_only=True):
     since: int | None = None
     reason: str = ""
     """The `reason` of the origin, if a promise was not met."""
+    summary: str = ""
+    """The first unserved request. The `notes` are the other parts of the `sentence`."""
+    notes: tuple[str, ...] = ()
 
 
 class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -165,6 +171,11 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     """For a declared store, the raw responses of the counterexample, or the response whose meaning is unclear."""
     caveats: tuple[Caveat, ...] = ()
     """The limits of a pass. Releases up to 0.8 stored them only within `sentence`."""
+    summary: str = ""
+    """For a pass, the checkers' result without the counts, `notes` and `caveats` that follow it in `sentence`."""
+    notes: tuple[str, ...] = ()
+    invariants: tuple[str, ...] = ()
+    """The names of the invariants that were checked and never broken."""
 
     @property
     def is_complete(self) -> bool:

@@ -10,7 +10,6 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.nemesis.display import displayed
 
-from .crash_text import split_log
 from .names import fault_name, shown_facts, verdict_label, verdict_name
 from .times import TimeFormat
 from .words import clipped, counted, duration, plain
@@ -108,9 +107,13 @@ def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
 
 def violation_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
     """The violation, its evidence, and the answers that would have been right."""
-    message, log = split_log(violation.sentence) if violation.kind == "crash" else (violation.sentence, [])
-    yield Line(f"{violation.heading}: {plain(message, 1_000)}", "bad")
-    yield from (Line(f"    {plain(text, 1_000)}") for text in log)
+    yield Line(f"{violation.heading}: {plain(violation.title if violation.log else violation.sentence, 1_000)}", "bad")
+    yield from evidence_lines(violation, labelled=labelled)
+
+
+def evidence_lines(violation: "Violation", *, labelled: bool = False) -> Iterator[Line]:
+    """The operations that prove a violation, or the log and the traceback of a crash."""
+    yield from (Line(f"    {plain(text, 1_000)}") for text in violation.log)
     if labelled and violation.evidence and violation.operation is not None:
         yield Line("  Counterexample (only the operations that prove the violation):", "dim")
     yield from (_evidence_line(text) for text in (*violation.evidence, violation.expected) if text)
@@ -133,6 +136,15 @@ def story_lines(record: "RunRecord", width: int) -> Iterator[Line]:
         yield from table_lines(record.story.rows, record.started_at, width)
         yield from state_lines(record.story, width)
         yield from conclusion_lines(record.story)
+        yield from raw_response_lines(record)
+
+
+def raw_response_lines(record: "RunRecord") -> Iterator[Line]:
+    """The requests and responses of a declared store for the operations of the counterexample."""
+    if record.responses:
+        from .responses import response_lines
+
+        yield from map(Line, response_lines(record.responses))
 
 
 def event_lines(record: "RunRecord") -> Iterator[Line]:
@@ -169,6 +181,17 @@ def paint(lines: Sequence[Line]) -> "Text":
     from rich.text import Text
 
     return Text("\n").join(Text(line.text, style=STYLES[line.tone], no_wrap=True) for line in lines)
+
+
+def aligned(rows: Sequence[tuple[str, ...]], left: int) -> Iterator[str]:
+    """The rows as columns: the first `left` flush left, the others flush right."""
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for row in rows:
+        cells = (
+            cell.ljust(width) if position < left else cell.rjust(width)
+            for position, (cell, width) in enumerate(zip(row, widths, strict=True))
+        )
+        yield "  ".join(cells).rstrip()
 
 
 def _facts(record: "RunRecord") -> Iterator[Line]:
@@ -231,7 +254,7 @@ def _operations(history: History) -> Iterator[Line]:
         times = (duration(row.median), duration(row.p99), duration(row.longest))
         rows.append((plain(row.f), row.outcome, f"{row.count:,}", *times))
     yield Line("")
-    for position, text in enumerate(_aligned(rows, left=2)):
+    for position, text in enumerate(aligned(rows, left=2)):
         yield Line(f"  {text}", "dim" if position == 0 else "plain")
 
 
@@ -249,7 +272,7 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
             (f"{fault_name(effect.family)} #{effect.unit}", on, clock.between(effect.started, effect.stopped), what)
         )
     yield Line("")
-    for position, text in enumerate(_aligned(rows, left=4)):
+    for position, text in enumerate(aligned(rows, left=4)):
         yield Line(f"  {text}", "dim" if position == 0 else "plain")
     if len(record.effects) > MOST_FAULTS:
         yield Line(f"  … and {counted(len(record.effects) - MOST_FAULTS, 'more fault')} in the report", "dim")
@@ -263,14 +286,3 @@ def _again(record: "RunRecord", *, is_original: bool) -> Iterator[Line]:
         yield Line("")
         yield Line(f"{record.command_label}{' (original run)' if is_original else ''}:", "dim")
         yield Line(f"  {record.command}", "command")
-
-
-def _aligned(rows: Sequence[tuple[str, ...]], left: int) -> Iterator[str]:
-    """The rows as columns: the first `left` flush left, the others flush right."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        cells = (
-            cell.ljust(width) if position < left else cell.rjust(width)
-            for position, (cell, width) in enumerate(zip(row, widths, strict=True))
-        )
-        yield "  ".join(cells).rstrip()

@@ -1,11 +1,14 @@
 """`Tested` counts what a run has tested: writes during faults, failovers, restarts, and faults with an effect."""
 
 from collections import Counter
+from typing import Final
 
 import msgspec
 
 from .names import fault_name
 from .words import counted
+
+MOST_NAMED_TYPES: Final = 2
 
 
 class Tested(msgspec.Struct, frozen=True, kw_only=True):
@@ -55,23 +58,49 @@ class Tested(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def phrase(self) -> str:
         """The counts for a headline, such as `212 writes during faults, 3 failovers, 4 restarts`."""
-        if not self.episodes:
-            during = "no faults"
-        elif self.writes_during_faults is None:
-            during = f"{counted(self.succeeded_during_faults, 'successful operation')} during faults"
-        else:
-            during = f"{counted(self.writes_during_faults, 'write')} during faults"
-        if more := self.succeeded_after_crashes if self.writes is None else self.writes_after_crashes:
-            during += f" ({more:,} more after permanent crashes)"
+        during = ", ".join(filter(None, (self._during_faults, self._after_crashes)))
         failovers = (
             counted(self.failovers, "failover") if self.failovers or (self.failovers == 0 and self.episodes) else ""
         )
         return ", ".join(filter(None, (during, failovers, counted(self.restarts, "restart") if self.restarts else "")))
 
     @property
+    def faults(self) -> int:
+        """The number of faults that had an effect."""
+        return sum(self.episodes.values())
+
+    @property
+    def summary(self) -> str:
+        """The line below a passing verdict, such as `543 faults of 13 types; 2 failovers; 7 writes during faults`."""
+        failovers = "" if self.failovers is None else counted(self.failovers, "failover")
+        if not self.episodes:
+            return f"no faults; {failovers}" if self.failovers else "no faults"
+        faults = counted(self.faults, "fault")
+        if len(self.episodes) > MOST_NAMED_TYPES:
+            faults += f" of {len(self.episodes)} types"
+        else:
+            faults += f" ({', '.join(map(fault_name, self.episodes))})"
+        during = self._during_faults if self.succeeded_during_faults else self._after_crashes or self._during_faults
+        return "; ".join(filter(None, (faults, failovers, during)))
+
+    @property
     def families(self) -> str:
         """The episodes, the most frequent family first, such as `3 kill, 1 partition`."""
         return ", ".join(f"{count:,} {fault_name(family)}" for family, count in Counter(self.episodes).most_common())
+
+    @property
+    def _during_faults(self) -> str:
+        if not self.episodes:
+            return "no faults"
+        if self.writes_during_faults is None:
+            return f"{counted(self.succeeded_during_faults, 'successful operation')} during faults"
+        return f"{counted(self.writes_during_faults, 'write')} during faults"
+
+    @property
+    def _after_crashes(self) -> str:
+        count = self.succeeded_after_crashes if self.writes is None else self.writes_after_crashes
+        noun = "successful operation" if self.writes is None else "write"
+        return f"{counted(count, noun)} with a server permanently down" if count else ""
 
 
 def _sum(one: int | None, other: int | None) -> int | None:

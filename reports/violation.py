@@ -12,6 +12,7 @@ from splitbrain.checkers.verdict import Evidence, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
+from . import legacy
 from .cas_chains import skipped_write
 from .clients import client_names
 from .explain import explanations
@@ -31,9 +32,6 @@ _STORED_RESPONSES: Final = {
 }
 """The released values of the JSON field `answered`, for the responses that are displayed differently."""
 
-_AT: Final = r"at (?:[\d.]+ s\b|(?:time|event) -?\d+(?:\.\d+)?|\d\d:[\d:]+\.\d+)"
-_TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
-
 
 class Violation(msgspec.Struct, frozen=True, kw_only=True):
     """One thing that was wrong; docs/reference/results.md describes the fields."""
@@ -51,22 +49,36 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     crux: tuple[int, ...] = ()
     name: str = ""
     """The name of the run's failure in all outputs. A crash or an invariant behind a wrong response provides it."""
+    summary: str = ""
+    """The stored `title`. Releases up to 0.8 stored none."""
+    log: tuple[str, ...] = ()
+    """The last lines that a crashed server logged, if there are several."""
 
     @property
     def title(self) -> str:
         """The sentence for a reader who has seen nothing else: without times, and a cycle is called one."""
-        if re.match(r"T\d+ comes before", self.sentence):
-            return f"the transactions form a cycle: {self.sentence}"
-        return _TIMES.sub(lambda found: found[1] or "", self.sentence)
+        return self.summary or legacy.violation_title(self.sentence)
+
+    @property
+    def label(self) -> str:
+        """The failure in a few words, such as `stale read on x` or `invariant one-vote broken`."""
+        if self.found_by == HANDOUT:
+            return self.heading
+        if self.kind == "checker":
+            return f"the “{self.found_by}” checker found a violation"
+        ending = {"liveness": " violation", "invariant": " broken", "check": " failed"}.get(self.kind, "")
+        return self.heading + ending + ("" if self.key is None else f" on {self.key}")
+
+    @property
+    def mismatch(self) -> str:
+        """For example `expected 1, got null`. It is "" for a conditional write, whose result says little by itself."""
+        has_values = set(self.allowed) - {"true", "false"}
+        return f"expected {either(self.allowed)}, got {self.response}" if has_values else ""
 
     @property
     def expected(self) -> str:
-        """A line with the allowed responses; "" if they are unknown, or in `sentence` already."""
-        if not self.allowed:
-            return ""
-        allowed = either(self.allowed)
-        is_stated = self.sentence.endswith(allowed) or f", expected {allowed} (" in self.sentence
-        return "" if is_stated else f"Expected: {allowed}"
+        """A line with the allowed responses; "" if they are unknown."""
+        return f"Expected: {either(self.allowed)}" if self.mismatch else ""
 
     @property
     def response(self) -> str | None:
@@ -98,12 +110,26 @@ def _described(failure: Failure, run: Graded) -> Violation:
             return _proven(verdict, run)
         case Verdict() as verdict:
             return _named(verdict, failure.evidence, run.history)
-        case Crash(node=node, sentence=sentence, traceback=frames):
-            return Violation(kind="crash", found_by="crash", sentence=sentence, node=node or None, evidence=frames)
+        case Crash() as crash:
+            return _of_crash(crash)
         case Finding(node=node, sentence=sentence):
-            return Violation(kind=failure.kind, found_by=failure.finder, sentence=sentence, node=node)
-    sentence = f"the system did not {_unkept_promise(run.record)}: {plain(run.record.liveness.sentence)}"
-    return Violation(kind="liveness", found_by="liveness", sentence=sentence)
+            return Violation(kind=failure.kind, found_by=failure.finder, sentence=sentence, summary=sentence, node=node)
+    liveness = run.record.liveness
+    sentence = f"the system did not {_unkept_promise(run.record)}: {plain(liveness.sentence)}"
+    summary = f"the system did not {_unkept_promise(run.record)}: {plain(liveness.summary or liveness.sentence)}"
+    return Violation(kind="liveness", found_by="liveness", sentence=sentence, summary=summary)
+
+
+def _of_crash(crash: Crash) -> Violation:
+    return Violation(
+        kind="crash",
+        found_by="crash",
+        sentence=crash.sentence,
+        summary=crash.summary,
+        node=crash.node or None,
+        evidence=crash.traceback,
+        log=crash.log if len(crash.log) > 1 else (),
+    )
 
 
 def _proven(verdict: Verdict, run: Graded) -> Violation:
@@ -113,13 +139,13 @@ def _proven(verdict: Verdict, run: Graded) -> Violation:
     violation = _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
     rows = enumerate(words.rows, len(lines) - bool(words.faults) - len(words.rows))
     crux = tuple(place for place, row in rows if row.index in (violation.operation, violation.contradicts))
-    return msgspec.structs.replace(violation, crux=crux)
+    return msgspec.structs.replace(violation, crux=crux, summary=words.title or sentence)
 
 
 def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violation:
     """The finding of a checker that gives no evidence, with the operations that it has `named`."""
     if named is None:
-        return Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason)
+        return Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason, summary=verdict.reason)
     wrong = next(each for each in named.operations if each.index == named.culprit)
     client = client_names(history.operations, history.labels)[wrong.process]
     asked = f"{client}'s {clipped(keyed_request(wrong), 30)} returned {_answer(wrong)}"
@@ -176,6 +202,7 @@ def _wrong_answer(
         kind=kind,
         found_by=verdict.checker,
         sentence=sentence,
+        summary=sentence,
         key=None if evidence.key is None else name(evidence.key),
         operation=evidence.culprit,
         contradicts=max(earlier, key=lambda each: each.return_ or 0).index if earlier else None,

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from splitbrain import __version__
 from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.reports.digest import command_line
 from splitbrain.reports.overview import render_overview
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import printable
@@ -45,6 +46,7 @@ from ..definition.dates import SEEDED
 from ..definition.input_files import current_hashes
 from ..directories.directory import explained, link_latest
 from ..directories.stored_bundles import prune_bundles, store_bundle
+from ..driving.replay_command import replay_command
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
 from ..worlds.provenance import changed_files
 from . import completion
@@ -243,8 +245,12 @@ def command(
             ]
         )
         codes.append(NOT_A_PASS)
-    where = f"Report: {shown_path(page)}" if reported else f"Results: {shown_path(directory / ROWS)}"
-    show([Line(where, "dim"), words.verdict_line(triage, spent)])
+    verdict = words.verdict_line(triage, spent)
+    if reported and verbosity() != "verbose":
+        show([verdict, command_line("Inspect", replay_command(directory, "show"))])
+    else:
+        where = f"Report: {shown_path(page)}" if reported else f"Results: {shown_path(directory / ROWS)}"
+        show([Line(where, "dim"), verdict])
     return worst(codes), lambda: _document(directory, plan, triage, interrupted)
 
 

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.nemesis.fault import Fault
+from splitbrain.reports.digest import pass_lines
 from splitbrain.reports.summary import Line, headline
 from splitbrain.support.units import MILLISECOND
 
@@ -41,8 +42,7 @@ CAMPAIGN: Final = "demo"
 SHRINK_SECONDS: Final = 60.0
 
 INTRODUCTION: Final = (
-    "Three Raft servers have a planted bug: the leader serves reads without confirming its leadership.",
-    "Clients read and write at random while the leader is partitioned from the other servers.",
+    "Raft with a planted bug: the leader serves reads without confirming that it still leads.",
     "",
 )
 
@@ -65,7 +65,8 @@ def command(runs_dir: Path) -> int:
     if broken.record.grade != "invalid" or not any(verdict.evidence for verdict in broken.verdicts):
         return _disappointed(f"the planted bug was not found with seed {DEMO.seed}")
     correct = run(replace(DEMO, bug=None), runs_dir / CAMPAIGN / "without-bug")
-    show([Line(""), Line("The same seed and fault schedule, without the bug:"), headline(correct.record)])
+    verdict = pass_lines(correct.record, len(correct.history)) if correct else [headline(correct.record)]
+    show([Line(""), Line("The same seed and faults, without the bug:"), *verdict])
     if correct.record.grade != "valid":
         return _disappointed(f"the correct system is {correct.record.grade} with seed {DEMO.seed}")
     return VALID

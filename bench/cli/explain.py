@@ -1,5 +1,6 @@
 """`splitbrain explain`"""
 
+import dataclasses
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -18,15 +19,18 @@ from splitbrain.reports.summary import (
     finding_lines,
     headline,
     place_lines,
+    raw_response_lines,
     shrunk_lines,
     story_lines,
     trail_lines,
     violation_lines,
 )
 from splitbrain.reports.trace.listing import Filter, listing
+from splitbrain.reports.trace.schema import Trace
 from splitbrain.reports.trace.storage import read_trace
 from splitbrain.reports.trace.table import conclusion_lines
 from splitbrain.reports.words import counted, printable
+from splitbrain.support.units import MILLISECOND
 
 from ..aftermath import Aftermath
 from ..allowance import Allowance, OutOfTime
@@ -53,7 +57,7 @@ from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
 from .option_types import length
 from .recorded_runs import recorded_here, repeated, with_present_command
-from .run_output import ADVICE, brief, explain_hint, shrink_hint, shrunk
+from .run_output import advice_lines, brief, explain_hint, shrink_hint, shrunk
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
 from .terminal import reporter, show, shown_path, table_width
@@ -98,7 +102,8 @@ def command(
 
     RUN is a run directory, a run id or a prefix of one, or `latest`. The default is the latest failure. The saved run
     is printed immediately. If it is simulated and not yet fully shrunk, it is then shrunk within --shrink-time and
-    explained again. Exits with the run's exit code.
+    explained again. With --all, a simulated run that did not fail is rerun to list its events. Exits with the run's
+    exit code.
     """
     if since is not None and until is not None and since > until:
         raise UsageError("--since is later than --until: swap them")
@@ -116,13 +121,12 @@ def explain_run(
     shrink_seconds: float,
     *,
     events: bool,
-    spare: int = 0,
     result: RunResult | None = None,
     wanted: Filter = KEY_EVENTS,
 ) -> Output:
     """Show the explanation of a kept run. Without `events`, it names the command that lists the events.
 
-    `spare` is the number of rows that the caller prints besides. The run's `result` spares a rerun before shrinking.
+    The run's `result` spares a rerun before shrinking.
     """
     path = Path(shown_path(directory))
     test = recorded_here(path).test
@@ -134,14 +138,15 @@ def explain_run(
 
     def show_run(remarks: list[Line]) -> None:
         files = [] if events else explain_hint((smallest or results).record, path)
+        hints: list[Line] = []
         if catalogue.may_load():
-            files += simulator_hint(test, results.record)
+            hints += simulator_hint(test, results.record)
             remarks = [*remarks, *stale_read_hint(test, results.violation)]
         files += [Line(f"Report: {path / REPORT}", "dim")] if (path / REPORT).exists() else []
         if verbosity() == "verbose" or (events and verbosity() == "normal"):
-            show([*_lines(path, results, smallest, wanted if events else None), *files, *remarks])
+            show([*_lines(path, results, smallest, wanted if events else None), *hints, *files, *remarks])
         else:
-            show(brief(results, smallest, remarks, files, spare=spare))
+            show([*brief(results, smallest, remarks, path), *hints])
 
     is_shown = will_shrink and events and verbosity() != "quiet"
     if is_shown:
@@ -243,8 +248,10 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
     yield from (Line(f"  {name}: {value}", "dim") for name, value in shown_facts(results.record.facts))
     yield from (Line(""),) if shown.size == results.size else shrunk_lines(shown.size, results.size)
     if of_grade(shown.record.grade) != INVALID:
-        yield from _without_violation(shown.record)
+        yield from _without_violation(shown.record, lists_events=wanted != KEY_EVENTS)
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
+        if wanted is not None and wanted != KEY_EVENTS:
+            yield from _events_without_failure(path, shown.record, wanted)
     else:
         if shown.violation is not None:
             name = group_name(shown.violation.name)
@@ -262,18 +269,44 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
     yield Line(f"  {shown.record.command}", "command")
 
 
-def _without_violation(record: RunRecord) -> Iterator[Line]:
+def _without_violation(record: RunRecord, *, lists_events: bool) -> Iterator[Line]:
     """The run's coverage and the next step. The verdict line states why a run is inconclusive."""
     if record.grade == "valid":
-        yield Line("No violation was found, so there is nothing to explain.")
+        yield Line(
+            "No violation was found."
+            + " Pass --all to list the run's events." * (bool(record.event_log) and not lists_events)
+        )
         return
     yield Line("No violation was found, but the run does not pass. The verdict line above states the reason.")
     if record.tested is not None:
         yield Line(f"Tested: {counted(record.tested.succeeded, 'successful operation')}, {record.tested.phrase}")
         if record.effects:
             yield Line(f"Faults with an effect: {record.tested.families or 'none'}")
-    if record.grade in ADVICE and not record.unserved_majority:
-        yield Line(ADVICE[record.grade], "strong")
+    if not lists_events:
+        yield from advice_lines(record)
+
+
+def _events_without_failure(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line]:
+    """Such a run has no key events, so every filter implies --all."""
+    from .missing_trace import record_trace  # A failed run does without it.
+
+    trace = read_trace(directory)
+    if trace is None or (wanted.since and catalogue.may_load()):
+        try:
+            _, run = record_trace(directory, record, max(0, (wanted.since or 0) - MILLISECOND))
+        except SplitbrainError as error:
+            yield Line(f"note: no trace was recorded: {error}", "unsure")
+            return
+        trace = run.trace
+    assert trace is not None
+    yield from _listing(trace, dataclasses.replace(wanted, all=True))
+
+
+def _listing(trace: Trace, wanted: Filter) -> list[Line]:
+    names = [node.name for node in trace.nodes]
+    if unknown := [node for node in wanted.nodes if node not in names]:
+        raise UsageError(f"--node: this run has no node {unknown[0]!r}; it has {', '.join(names)}")
+    return [Line(""), *listing(trace, wanted, table_width())]
 
 
 def _events(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line]:
@@ -283,10 +316,8 @@ def _events(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line
             raise UsageError(f"{directory} has no trace to filter: record one with `{replay_command(directory)}`")
         yield from (*story_lines(record, table_width()), *event_lines(record))
     else:
-        names = [node.name for node in trace.nodes]
-        if unknown := [node for node in wanted.nodes if node not in names]:
-            raise UsageError(f"--node: this run has no node {unknown[0]!r}; it has {', '.join(names)}")
+        yield from raw_response_lines(record)
         yield from conclusion_lines(record.story) if record.story else ()
-        yield from (Line(""), *listing(trace, wanted, table_width()))
+        yield from _listing(trace, wanted)
     if wanted == KEY_EVENTS:
         yield from trail_lines(record)

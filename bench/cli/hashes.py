@@ -12,7 +12,7 @@ from typing import Final
 
 from splitbrain.support.debugger import is_under_debugger
 
-SIMULATING: Final = ("run", "replay", "shrink", "explain", "demo", "explore", "lab")
+SIMULATING: Final = ("run", "replay", "shrink", "explain", "show", "demo", "explore", "lab")
 HASHES: Final = "PYTHONHASHSEED"
 BEFORE: Final = "SPLITBRAIN_HASHSEED"
 """Says to the process that is started again what the first variable was, for the programs that it will start."""

@@ -121,9 +121,8 @@ def command(
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
         with Aftermath("its explanation") as aftermath:
             series.introduce(series.failure)
-            spare = series.printed + 1
             directory = Path(series.failure.directory)
-            failure = explain_run(directory, shrink_seconds, events=False, spare=spare, result=kept)[1]()
+            failure = explain_run(directory, shrink_seconds, events=False, result=kept)[1]()
         if aftermath.notes:
             show([*row_lines(replace(series.failure, warnings=aftermath.notes))])
     with PRESSES.held():

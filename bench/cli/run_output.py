@@ -7,11 +7,11 @@ from typing import Final
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.reports import digest
-from splitbrain.reports.crash_text import with_fatal_line
-from splitbrain.reports.judged_run import JudgedRun, shrinkage
+from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.names import verdict_name
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.summary import Line, details, headline
+from splitbrain.reports.words import plain
 from splitbrain.support.interrupts import PRESSES
 
 from ..aftermath import Aftermath
@@ -29,13 +29,11 @@ from .commands import keep_failing
 from .jobs import jobs
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
-from .terminal import Reporter, announce, reporter, rows, show, shown_path, table_width
+from .terminal import Reporter, announce, reporter, show, shown_path, table_width
 from .verbosity import verbosity
 
-WARNING_ROWS: Final = 4
-"""Warnings get so many rows even beside a long verdict, because they may say that a pass means little."""
 ADVICE: Final = {
-    "vacuous": "This run tested too little. Make `--faults none` pass, then try a longer --time or --timeout.",
+    "vacuous": "This run tested too little. Check that it passes with --faults none, then raise --time or --timeout.",
     "inert": "No fault was tested. Try more --operations, a longer --time, a higher --rate, or different --faults.",
     "unknown": "If the checker reached a limit, try more --keys or fewer --clients.",
 }
@@ -52,13 +50,12 @@ def run_and_show(
     keep_data: bool = False,
     recording: Recording | None = None,
     shrink_seconds: float = 0.0,
-    spare: int = 0,
     latest_in: Path | None = None,
 ) -> RunResult:
-    """Run a test, and show it. `spare` is the number of rows that the caller prints besides.
+    """Run a test, and show it.
 
     The run becomes the latest one in the folder `latest_in` before it is shrunk, which may take long.
-    With `-v`, and for a simulated failure, the verdict is printed as soon as it is known.
+    With `-v`, the verdict is printed as soon as it is known. Otherwise a simulated failure is announced then.
     After the verdict neither Ctrl-C nor a reader that has gone away changes the result.
     """
     told: list[RunResult] = []
@@ -68,7 +65,6 @@ def run_and_show(
     keep_failing(lambda: any(each.found_by for each in told))
 
     def tell(result: RunResult) -> None:
-        nonlocal spare
         if not told and verbose:
             try:
                 with progress.silent():
@@ -77,11 +73,7 @@ def run_and_show(
                 failed.append(error)
         elif not told and result.found_by and kind_of_test(test).repeatable:
             with progress.silent():
-                verdict = headline(result.record)
-                if result.grade == "crashed":  # Its log follows, line by line.
-                    verdict = Line(with_fatal_line(verdict.text))
-                announce(verdict.text)
-                spare += rows(verdict)
+                announce(failure_notice(test.seed, result.found_by))
         progress.label = label if verbose else f"{label} is {verdict_name(result.record.grade)}"
         told.append(result)
 
@@ -118,10 +110,10 @@ def run_and_show(
         remarks += (*_losses(result), *stale_read_hint(test, results.violation))
         if verbose:
             whole_run = details(result.record, result.history, result.verdicts, smallest, table_width())
-            show((*whole_run, *remarks, Line(""), *_files(result)))
+            show((*whole_run, *remarks, Line(""), *report_lines(result.record, result.directory), *_next_steps(result)))
         else:
             small = None if smallest is None else results_of(smallest.record, smallest.history, smallest.verdicts)
-            show(brief(results, small, remarks, _files(result), result.history.warnings, spare))
+            show([*brief(results, small, remarks, result.directory, result.history.warnings), *_next_steps(result)])
     return result
 
 
@@ -129,35 +121,58 @@ def brief(
     results: Results,
     smallest: Results | None,
     remarks: Sequence[Line],
-    files: Sequence[Line],
+    directory: Path | None,
     warnings: Sequence[str] = (),
-    spare: int = 0,
 ) -> list[Line]:
-    """A run in a few lines, which end with its verdict, its command and its files."""
+    """Return the default output of a run: key events, warnings, one verdict, and two commands."""
     record, shown = results.record, smallest or results
-    verdict = digest.verdict_line(record, shown.violation)
-    excuses = [Line(text, "unsure", verdict=True) for text in record.ignored]
+    violation = shown.violation
+    verdict = digest.verdict_line(record, violation)
+    ignored = [Line(text, "unsure", verdict=True) for text in record.ignored]
     if verbosity() == "quiet":
-        return [*excuses, Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
-    again = digest.again_lines(record) if shown.size == results.size else digest.again_lines(shown.record, record)
-    verdict_lines = digest.pass_lines(record) if record.grade == "valid" else [verdict]
-    end = [*excuses, *remarks, *verdict_lines, *again, *files]
-    screen = digest.PASS_ROWS if record.grade == "valid" else digest.FAILURE_ROWS
-    room = screen - spare - sum(map(rows, end))
-    warnings = (*(text for text in record.warnings if text not in record.ignored), *warnings)
-    if shown.violation is None:
-        return [*digest.warning_lines(warnings, max(room, WARNING_ROWS), rows), *end]
-    key_change = digest.key_change(results.violation, shown.violation)
-    sizes = [] if shown.size == results.size else [Line(shrinkage(shown.size, results.size) + key_change, "dim")]
-    warned = digest.warning_lines(warnings, 3, rows)
-    room -= sum(map(rows, (*sizes, *warned))) + 1
-    return [
-        *sizes,
-        *digest.counterexample(shown.record, shown.violation, room, rows, table_width()),
-        Line(""),
-        *warned,
-        *end,
-    ]
+        name = digest.failure_name(violation) if violation else ""
+        text = f"{verdict.text} [{name}]" if name else verdict.text
+        return [*ignored, Line(f"{text} ({digest.subject(record)})", verdict.tone, verdict=True)]
+
+    lines = [] if violation is None else digest.counterexample(shown.record, violation, table_width())
+    lines += [Line("")] if lines else []
+    for warning in (*record.warnings, *warnings):
+        if warning not in (*record.ignored, *(caveat.text for caveat in record.caveats)):
+            lines.append(Line(f"warning: {plain(warning, 1_000)}", "unsure"))
+    lines += (*ignored, *remarks)
+    lines += digest.pass_lines(record, results.operations) if record.grade == "valid" else [verdict]
+    is_shrunk = shown.size != results.size
+    if violation is not None:
+        lines += digest.failure_facts(shown.record, violation)
+        if is_shrunk:
+            lines.append(digest.shrinking_line(shown.size, results.size, violation, results.violation))
+    lines += (Line(f"  {line.text}") for line in advice_lines(record))
+    if directory is not None and (directory / REPORT).exists():
+        lines.append(digest.command_line("Inspect", replay_command(directory, "show")))
+    return lines + digest.again_lines(shown.record if is_shrunk else record)
+
+
+def failure_notice(seed: int, found_by: Sequence[str]) -> str:
+    """Return the progress line for a failure. Its verdict follows after tracing and shrinking, which take seconds."""
+    return f"seed {seed} failed ({', '.join(found_by)}); analyzing it (Ctrl-C keeps the failure)"
+
+
+def advice_lines(record: RunRecord) -> list[Line]:
+    """Return the next step after an inconclusive run, unless its verdict has more specific advice."""
+    if record.grade not in ADVICE or record.unserved_majority or "unclear-response" in record.doubts:
+        return []
+    if record.grade != "vacuous" or record.faults_begun:
+        return [Line(ADVICE[record.grade])]
+    source = "the messages with `splitbrain explain latest --all`" if record.event_log else "the servers' logs"
+    return [Line(f"This run tested too little, even without faults. Read {source}, or raise --time or --timeout.")]
+
+
+def report_lines(record: RunRecord, directory: Path | None) -> list[Line]:
+    """Return the end of the verbose output: the advice, the `explain` command and the path of the report."""
+    if directory is None or not (directory / REPORT).exists():
+        return []
+    report = Line(f"Report: {shown_path(directory / REPORT)}", "dim")
+    return [*advice_lines(record), *explain_hint(record, directory), report]
 
 
 def shrunk(
@@ -197,8 +212,8 @@ def _losses(result: RunResult) -> list[Line]:
     return [Line(f"note: {text}", "unsure") for text in (*cut_short, *result.unwritten)]
 
 
-def _files(result: RunResult) -> list[Line]:
-    """The lines that name the files of a run, and the next steps."""
+def _next_steps(result: RunResult) -> list[Line]:
+    """The lines that name the other files of a run, and how to reproduce a real-time failure."""
     if result.directory is None:
         return []
     history = shown_path(result.directory / HISTORY)
@@ -213,15 +228,7 @@ def _files(result: RunResult) -> list[Line]:
     if kind_of_test(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
         beside.append(("Logs", LOGS))
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
-    events = [*explain_hint(result.record, result.directory), *simulator_hint(result.test, result.record)]
-    advice = [Line(ADVICE[result.grade])] if result.grade in ADVICE and not result.record.unserved_majority else []
-    return [
-        *advice,
-        *events,
-        Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"),
-        *more,
-        *_packet_hints(result.record),
-    ]
+    return [*simulator_hint(result.test, result.record), *more, *_packet_hints(result.record)]
 
 
 def _packet_hints(record: RunRecord) -> list[Line]:

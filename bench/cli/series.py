@@ -10,6 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import ContractError
+from splitbrain.reports.digest import command_line
 from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import UNWEIGHED
 from splitbrain.reports.names import verdict_label
@@ -20,12 +21,14 @@ from ..campaign.counting.inconclusive import ONE_IN, objection_to
 from ..campaign.counting.tally import Tally
 from ..campaign.running.early_verdicts import early_sentence, is_certain
 from ..campaign.running.row import INCONCLUSIVE, NOT_STARTED, Row
+from ..campaign.showing.totals_table import totals_table
 from ..campaign.showing.words import counted, excuse_lines, totals
 from ..definition.catalogue import declared_name
 from ..directories.directory import link_latest
 from ..exits import INVALID, NOT_A_PASS, worst
 from ..second_failures import second_failure_lines
-from .terminal import announce, rows, show
+from .run_output import failure_notice
+from .terminal import announce, show
 from .verbosity import verbosity
 
 LISTED: Final = {True: 8, False: 3}
@@ -48,7 +51,6 @@ class Series:
         self.tally = Tally(keep=3, names={system: declared_name(system)})
         self.failure: Row | None = None
         self.has_failed = False
-        self.printed = 0
         self._begun = monotonic()
         self._verbose = verbosity() == "verbose"
         self._unpassed: Counter[bool] = Counter()
@@ -94,8 +96,9 @@ class Series:
         if self._foretold is None or (is_certain(row) and not is_certain(self._foretold)):
             self._foretold = row
             is_repeated = is_certain(row) and isinstance(row.effort, Effort) and row.effort.kind != "drawn"
-            for text in (early_sentence(row), *[REPEATS] * is_repeated):
-                self.printed += rows(Line(text))
+            is_brief = is_certain(row) and not self._verbose
+            notice = failure_notice(row.seed, row.found_by) if is_brief else early_sentence(row)
+            for text in (notice, *[REPEATS] * is_repeated):
                 announce(text)
 
     def close(self) -> None:
@@ -104,7 +107,7 @@ class Series:
             self._show(row)
         self._print(self._campaign_hint())
         if self._verbose:
-            show([*totals(self.tally, files=True), Line(counted(self.tally), "strong")])
+            show([*totals(self.tally, verbose=True), Line(counted(self.tally), "strong")])
             return
         unlisted = sum(max(0, count - LISTED[failed]) for failed, count in self._unpassed.items())
         elsewhere = "" if self.runs == Path("runs") else f" --runs-dir {shlex.quote(str(self.runs))}"
@@ -112,11 +115,11 @@ class Series:
             advice = f"see `splitbrain list runs{elsewhere}`, or run with -v"
             self._print([Line(f"… and {unlisted:,} more: {advice}", "dim")])
         if self.failure is None or self.tally.coverage:
-            self._print(list(totals(self.tally)))
+            self._print([*totals_table(self.tally), *totals(self.tally)])
         else:
             self._print([replace(line, tone="dim") for line in excuse_lines(self.tally)])  # They are of other seeds.
         if self._unpassed[True] and self.failure is None:
-            self._print([Line(f"Details of the last failure: splitbrain explain latest{elsewhere}", "dim")])
+            self._print([command_line("Inspect", f"splitbrain show latest{elsewhere}")])
 
     def introduce(self, failure: Row) -> None:
         """Print a heading for the failure's trace, if lines about other seeds could be mistaken for one."""
@@ -150,12 +153,9 @@ class Series:
         if listed or row.is_doubted:
             self._print(list(row_lines(row)))
         elif row is self.failure and not is_foretold:  # Its story follows after shrinking, which takes seconds.
-            verdict = next(row_lines(row))
-            self.printed += rows(verdict)
-            announce(verdict.text)
+            announce(failure_notice(row.seed, row.found_by))
 
     def _print(self, lines: list[Line]) -> None:
-        self.printed += sum(map(rows, lines))
         self._has_output |= bool(lines)
         show(lines)
 

@@ -7,15 +7,18 @@ from pathlib import Path
 
 import click
 
-from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.summary import Line
+from splitbrain.reports.trace.storage import TRACE
 from splitbrain.reports.viewer.redaction import redacted_page
+from splitbrain.reports.words import printable
 from splitbrain.support import output_file
 
 from ..campaign.running.store import PAGE
-from ..directories.directory import explained
+from ..directories.directory import explained, read_record, without_page
 from ..directories.names import CAMPAIGN, REPORT
 from ..driving.replay_command import replay_command
+from ..exits import INVALID, of_grade
 from .chosen_run import choose_run
 from .common_options import runs_dir
 from .help import Command
@@ -43,7 +46,7 @@ def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None
     """Open the report of RUN in a browser.
 
     RUN is a run directory, a run id or a prefix of one, `latest`, or a campaign directory. The default is the latest
-    failure. Set BROWSER to choose the browser.
+    failure. A simulated run that did not fail is rerun first, to record its trace. Set BROWSER to choose the browser.
     """
     page = _page(recorded, runs_dir)
     if redacted:
@@ -55,6 +58,7 @@ def command(recorded: str | None, redacted: Path | None, runs_dir: Path) -> None
 
 
 def _page(name: str | None, runs: Path) -> Path:
+    name = name and without_page(name)
     for campaign in (Path(name), runs / name) if name else ():
         if os.path.isfile(campaign / CAMPAIGN):
             if not (campaign / PAGE).exists():
@@ -63,7 +67,21 @@ def _page(name: str | None, runs: Path) -> Path:
     directory = choose_run(name, runs)
     if not (directory / REPORT).exists():
         raise RunDirectoryError(f"{directory}: the run has no report: `{replay_command(directory)}` writes a new one")
+    _add_missing_trace(directory)
     return directory / REPORT
+
+
+def _add_missing_trace(directory: Path) -> None:
+    """Trace a simulated run that did not fail. If that is impossible, its report is still worth opening."""
+    record = read_record(directory)
+    if record is None or not record.event_log or of_grade(record.grade) == INVALID or (directory / TRACE).exists():
+        return
+    from .missing_trace import add_trace  # It loads the simulator.
+
+    try:
+        add_trace(directory, record)
+    except SplitbrainError as error:
+        click.echo(printable(f"note: no trace was recorded: {error}"), err=True)
 
 
 def _write_redacted(page: Path, target: Path) -> None:

@@ -107,7 +107,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     else:
         again = shrinking.recording(where, minimal=shrunk.minimal)
         label = "rerunning the shrunk run (Ctrl-C keeps it)"
-        rerun = partial(run_and_show, shrinking.smallest.test, where, label, budget=budget, recording=again, spare=2)
+        rerun = partial(run_and_show, shrinking.smallest.test, where, label, budget=budget, recording=again)
         saved = investigation.save(shrinking.smallest, rerun)
         if isinstance(saved, NotSaved):
             show([Line("The rerun had a different result. The shrunk run that failed:")])
@@ -146,7 +146,7 @@ def _teller(progress: Reporter) -> Callable[[RunResult], None]:
 def _stored(shrinking: Shrinking, where: Path) -> RunResult:
     """Keep and show the smallest run without a repeat."""
     result = shrinking.store(where)
-    show(brief(results_of(result.record, result.history, result.verdicts), None, (), ()))
+    show(brief(results_of(result.record, result.history, result.verdicts), None, (), result.directory))
     return result
 
 

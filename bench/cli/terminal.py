@@ -213,15 +213,8 @@ def folded(line: Line) -> list[Line]:
     return [Line(part, line.tone) for part in parts]
 
 
-def rows(line: Line) -> int:
-    """The number of rows that a line takes on the screen, or in a file."""
-    if not sys.stdout.isatty():
-        return 1
-    return sum(len(part.text) // (width() + 1) + 1 for part in folded(line))
-
-
 def table_width() -> int:
-    """The number of columns to which the rows of a table are cut. A file has more room than most terminals."""
+    """The number of columns for a table. A file has more room than most terminals."""
     return width() if sys.stdout.isatty() or "COLUMNS" in os.environ else 120
 
 

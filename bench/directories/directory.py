@@ -368,6 +368,7 @@ def find_run(name: str, runs: Path) -> Path:
 
     A unique prefix stands for a run id, as in `3028a4` or `3028a4/smallest`. Raises RunDirectoryError if there is none.
     """
+    name = without_page(name)
     if os.path.isfile(Path(name) / TEST):
         return Path(name)
     pointed = _pointed_at(Path(name)) or _pointed_at(runs / name)
@@ -383,6 +384,17 @@ def find_run(name: str, runs: Path) -> Path:
     if os.path.isfile(Path(name) / CAMPAIGN):
         raise RunDirectoryError(f"{name} is a campaign: pass one of its runs (see `splitbrain list runs`)")
     raise RunDirectoryError(f"{name}: no such run: pass a run directory, or the id of a run in {runs}")
+
+
+def without_page(name: str) -> str:
+    """Return the directory for the path or `file:` URL of a report or a campaign's page, and any other name as is."""
+    if name.startswith("file://"):
+        from urllib.parse import urlsplit
+        from urllib.request import url2pathname  # It is slow to load.
+
+        name = url2pathname(urlsplit(name).path)
+    path = Path(name)
+    return str(path.parent) if path.name in (REPORT, "index.html") else name
 
 
 def _run_with_prefix(prefix: str, runs: Path) -> Path | None:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.stats import ERRORS, commonest_errors
+from splitbrain.checkers.stats import ERRORS, commonest_errors, frequent_errors
 from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.failure import EXCUSED
@@ -26,6 +26,7 @@ from ..judging.played import Played
 from ..judging.responses.record import with_responses
 from ..judging.stages import Verdicts
 from ..judging.unserved_majority import unserved_majority
+from ..worlds.choice import kind_of_test
 from .replay_command import again, command, facts
 
 SHOWN_READS = 4
@@ -99,6 +100,9 @@ def record_of(
         server_count=servers,
         reason_code=reason_code,
         caveats=caveats,
+        summary=graded[1] if grade == "valid" else "",
+        notes=_notes(measured, watch) if grade == "valid" else (),
+        invariants=_unbroken_invariants(measured),
     )
     return with_responses(record, played, judged.verdicts)
 
@@ -192,6 +196,21 @@ def _passed(sentence: str, measured: Measurement) -> str:
     succeeded = f"{tested.succeeded:,} succeeded"
     parts = (sentence, succeeded, tested.phrase, families, extent_of(measured))
     return "; ".join(filter(None, parts))
+
+
+def _notes(measured: Measurement, watch: Watch | None) -> tuple[str, ...]:
+    """The remarks on a pass that the terminal shows even without `-v`."""
+    errors = frequent_errors(measured.operations)
+    notes = errors and f"errors: {errors}", watch.stopped if watch else "", measured.played.world.remark
+    return tuple(filter(None, notes))
+
+
+def _unbroken_invariants(measured: Measurement) -> tuple[str, ...]:
+    """Invariants read the state of the nodes, so only a mode that can inspect them checks any."""
+    if not measured.system.monitors or kind_of_test(measured.test).inspect is None:
+        return ()
+    broken = {finding.monitor for finding in measured.played.summary.findings}
+    return tuple(monitor.name for monitor in measured.system.monitors if monitor.name not in broken)
 
 
 def _excused(crashes: Sequence[Crash]) -> Iterator[str]:

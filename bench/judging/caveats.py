@@ -28,7 +28,7 @@ def extent_of(run: Measurement) -> str:
     cap = run.test.operations
     extent = f"ran for {duration(run.end - run.played.summary.started_at)}"
     if not run.is_chosen and run.requested >= cap:
-        return f"{extent} (reached --operations {cap})"
+        return f"{extent}, until the limit of --operations {cap} (which excludes recovery checks and final reads)"
     return extent
 
 

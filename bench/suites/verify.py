@@ -11,9 +11,11 @@ from pathlib import Path
 from typing import Final, Unpack
 
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
-from splitbrain.reports.digest import counterexample
+from splitbrain.reports.digest import counterexample, failure_facts
 from splitbrain.reports.failure import EXCUSED, failure_of
 from splitbrain.reports.run_text import run_lines
+from splitbrain.reports.summary import violation_lines
+from splitbrain.reports.trace.table import WIDTH
 from splitbrain.reports.violation import violation_of
 from splitbrain.reports.words import counted, printable
 from splitbrain.systems.system import System
@@ -249,14 +251,17 @@ def _kept(result: RunResult, runs: Path, investigation: Investigation) -> RunRes
 
 
 def _shown(result: RunResult) -> Iterator[str]:
-    """The failure in at most ROWS lines. The report has what is left out."""
+    """The failure, shortened if it has more than ROWS lines. The report has what is left out."""
     record = result.record
     lines = list(run_lines(record, result.verdicts, result.history))
     violation = violation_of(result) if len(lines) > ROWS else None
     if violation is not None:
-        lines[1:] = (
-            printable(line.text) for line in counterexample(record, violation, ROWS - 1, lambda _: 1, width=120)
+        brief = (
+            next(violation_lines(violation)),
+            *counterexample(record, violation, WIDTH),
+            *failure_facts(record, violation),
         )
+        lines[1:] = (printable(line.text) for line in brief)
     yield from lines
 
 

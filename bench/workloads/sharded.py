@@ -18,6 +18,7 @@ from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.signatures import Shape, Signature, Signatures
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
+from splitbrain.reports.words import counted
 from splitbrain.systems.sharded.configuration import NOBODY, SHARDS, AsData
 from splitbrain.systems.sharded.messages import NEWEST
 from splitbrain.systems.sharded.system import GROUPS
@@ -127,7 +128,7 @@ class OfModel:
                 yield master
             elif data.validity is Validity.VALID:
                 orders = sum(each.f in ORDERS for each in history)
-                yield replace(data, reason=f"{data.reason}, as are {orders:,} on the shard master")
+                yield replace(data, reason=f"{data.reason}; {counted(orders, 'shard master operation')} linearizable")
             else:
                 yield data
 

@@ -133,6 +133,8 @@ class Crashed(Struct, frozen=True):
     details: str = ""
     origin: Origin | None = None
     server: str = ""
+    log: tuple[str, ...] = ()
+    """The log lines that the message quotes."""
 
 
 class InvariantBroken(Struct, frozen=True):

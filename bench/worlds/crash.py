@@ -11,7 +11,7 @@ from types import FrameType
 
 from splitbrain.errors import ContractError
 from splitbrain.reports.cause import alike
-from splitbrain.reports.crash_text import FATAL_LEVEL
+from splitbrain.reports.crash_text import FATAL_LEVEL, quoted_log
 from splitbrain.reports.origin import CRASH, Origin, exit_name
 from splitbrain.reports.words import encodable
 from splitbrain.support.tracebacks import file_of, first_cause, line_of, own_frames
@@ -66,12 +66,15 @@ _SUDDEN = ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGKILL", "SIGPIPE")
 
 
 class CrashError(ContractError):
-    """A crash whose origin no traceback shows. `server` is the server that did not start, if any."""
+    """A crash whose origin no traceback shows. `server` did not start, and the sentence quotes the `log` lines."""
 
-    def __init__(self, sentence: str, origin: Origin | None = None, server: str = "") -> None:
+    def __init__(
+        self, sentence: str, origin: Origin | None = None, server: str = "", log: tuple[str, ...] = ()
+    ) -> None:
         super().__init__(sentence)
         self.origin = origin
         self.server = server
+        self.log = log
 
 
 class NodeError(ContractError):
@@ -102,21 +105,29 @@ def ending(code: int | None) -> str:
 
 
 def tail_of(log: Path, since: int = 0) -> str:
-    """The end of a log in one line, without its first `since` bytes."""
+    return quoted_log(tail_lines(log, since))
+
+
+def tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
+    """The end of a log, without its first `since` bytes."""
     text = _text_of(log, since) or ""
     lines = text.strip()[-TAIL:].splitlines()
     if len(text.strip()) > TAIL and len(lines) > 1:
         del lines[0]  # Its beginning is cut off.
-    return " | ".join(filter(None, map(str.strip, lines))) or f"see {log}"
+    return tuple(filter(None, map(str.strip, lines))) or (f"see {log}",)
 
 
 def error_and_tail_of(log: Path, since: int = 0) -> str:
+    return quoted_log(error_and_tail_lines(log, since))
+
+
+def error_and_tail_lines(log: Path, since: int = 0) -> tuple[str, ...]:
     """The end of a log, and before it the last line that names an error, if a long trace has pushed that line out.
 
     Both are shown, because a server also logs errors that it survives.
     """
-    error, tail = error_in(log, since), tail_of(log, since)
-    return tail if not error or error.partition(" (")[0] in tail else f"{error} | … | {tail}"
+    error, tail = error_in(log, since), tail_lines(log, since)
+    return tail if not error or error.partition(" (")[0] in quoted_log(tail) else (error, "…", *tail)
 
 
 def cause_of(log: Path) -> str:
@@ -215,8 +226,8 @@ def crash_of(error: BaseException) -> Crashed:
         where, details = error.parts
         return Crashed(error.node, where, "", frames, _with_line(details, error), origin)
     node = error.node if isinstance(error, NodeError) else ""
-    server = error.server if isinstance(error, CrashError) else ""
-    return Crashed(node, sentence_of(error), "", frames, origin=origin, server=server)
+    server, log = (error.server, error.log) if isinstance(error, CrashError) else ("", ())
+    return Crashed(node, sentence_of(error), "", frames, origin=origin, server=server, log=log)
 
 
 def origin_of(error: BaseException) -> Origin:

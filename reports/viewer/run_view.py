@@ -61,6 +61,14 @@ class RunView:
             return "trace"
         return "counterexample" if self.explanations else "summary"
 
+    @property
+    def details(self) -> list[str]:
+        """The facts below the headline of a passing run."""
+        record = self.run.record
+        if record.grade != "valid" or not record.summary or record.tested is None:
+            return []
+        return [record.tested.summary, *record.notes, *(caveat.text for caveat in record.caveats)]
+
     @cached_property
     def conclusions(self) -> list[Field]:
         """The labelled fields below the headline."""

@@ -121,6 +121,8 @@ class Tally:
         self.ended = 0.0
         self.by_system: dict[str, Tested] = {}
         """The sum of what the runs of each system have tested."""
+        self.operations: Counter[str] = Counter()
+        """The number of operations in the runs of each system."""
         self.warned: dict[str, tuple[int, Row]] = {}
         """For each system, how many runs passed with a warning, and the first of them in the plan."""
         self.caveats = CaveatCounts()
@@ -145,6 +147,7 @@ class Tally:
         place, kind = self._kind_of(row)
         self.runs.setdefault(place, Runs()).add(row)
         self.kinds.setdefault(kind, Counter())[row.grade] += 1
+        self.operations[row.system] += row.operations
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
             self._shares.setdefault(row.system, Shares()).add(row.assertions)
@@ -156,6 +159,7 @@ class Tally:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():
                 files.setdefault(file, set()).update(arcs)
+        self.caveats.add(row)
         for text in row.ignored:
             self.excuses.setdefault((row.system, alike(text)), (row.seed, text))
         if row.passed and len(row.run_warnings) > len(row.ignored):

@@ -116,7 +116,6 @@ def _group(directory: Path, plan: CampaignPlan, triage: Triage, cause: Cause, un
 def _details(plan: CampaignPlan, cause: Cause, unfinished: str) -> Iterator[tuple[str, str]]:
     yield "Workload", ", ".join(sorted({kind.workload for kind in cause.kinds}))
     yield "Location", cause.explanation.place
-    yield "Detected in", cause.explanation.function
     yield "Also seen as", "; ".join(cause.other_names)
     if cause.repeats:
         yield "Failed reruns", f"{cause.repeats:,}"

@@ -1,7 +1,7 @@
 """The progress and the summary of a campaign, as text for the terminal."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from splitbrain.reports.assertions import Share, shares_sentence
@@ -12,6 +12,7 @@ from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted as number_of
 from splitbrain.reports.words import plain
 
+from ...driving.replay_command import replay_command
 from ...exits import INVALID
 from ..counting.causes import Cause
 from ..counting.tally import Group, Tally
@@ -19,9 +20,13 @@ from ..remembering.memory import tone_of
 from ..remembering.passes import missing_passes
 from ..remembering.triage import Absent, Triage
 from ..running.row import Repeat
+from .totals_table import totals_table
 
 MOST: Final = 20
 """How many causes the terminal shows; the page has them all."""
+NO_FAILOVER: Final = (
+    "no failover was tested, although faults hit the leader: try more seeds, and check that the system can fail over"
+)
 
 
 def counted(tally: Tally) -> str:
@@ -62,10 +67,10 @@ def keeping_progress(done: int, size: int, seconds: float, left: float | None, *
 
 
 def time_spent(seconds: float, keeping: float, *, shrinks: bool = True) -> str:
-    """The length of a campaign, such as `2 min (40 s to save and shrink examples)`."""
+    """The length of a campaign, such as `2 min, including 40 s of shrinking`."""
     whole = f"{seconds:.1f} s" if seconds < 10 else length(seconds)
-    work = "save and shrink" if shrinks else "save"
-    return f"{whole} ({length(keeping)} to {work} examples)" if keeping >= 1 else whole
+    work = "shrinking" if shrinks else "saving runs"
+    return f"{whole}, including {keeping:.0f} s of {work}" if keeping >= 1 else whole
 
 
 def length(seconds: float) -> str:
@@ -111,22 +116,21 @@ def summary(triage: Triage) -> Iterator[Line]:
         )
         yield Line("  ".join(cells).rstrip(), "dim" if place == 0 else "plain")
     yield Line("")
-    yield from totals(tally, files=True)
-    yield from _causes(triage)
+    yield from totals(tally, verbose=True)
+    yield from _causes(triage, _cause)
 
 
 def digest(triage: Triage) -> Iterator[Line]:
-    """The summary without the table. The totals of many systems are left out, unless they ask for attention."""
+    """The default summary: what was tested, the warnings, and each failure group with the command that opens it."""
     tally = triage.tally
-    few = len(tally.by_system) <= 2
+    yield from totals_table(tally)
     for system in sorted({kind.system for kind in tally.kinds}):
         if len(variants := tally.variants(system)) > 1:
             for options, grades in variants.items():
                 yield Line(f"{plain(tally.name_of(system))} with {plain(options) or 'no options'}: {_counted(grades)}")
-    is_wanted = few or tally.coverage or tally.assertions
-    yield from (line for line in totals(tally) if is_wanted or line.tone == "unsure")
-    yield from _causes(triage)
-    yield from (Line(""),) if listed_causes(triage) or triage.absent else ()
+    yield from totals(tally)
+    yield from _causes(triage, _brief_cause)
+    yield Line("")
 
 
 def last_line(tally: Tally, seconds: float, *, interrupted: bool) -> Line:
@@ -150,11 +154,11 @@ def listed_causes(triage: Triage) -> list[Cause]:
     return [cause for cause in triage.causes if triage.objection or not cause.is_inconclusive]
 
 
-def _causes(triage: Triage) -> Iterator[Line]:
+def _causes(triage: Triage, lines_of: Callable[[Cause, str], Iterator[Line]]) -> Iterator[Line]:
     causes = listed_causes(triage)
     for cause in causes[:MOST]:
         yield Line("")
-        yield from _cause(cause, mark(triage, cause))
+        yield from lines_of(cause, mark(triage, cause))
     if len(causes) > MOST:
         yield Line("")
         yield Line(f"… and {len(causes) - MOST:,} more failure groups in the report", "dim")
@@ -168,34 +172,33 @@ def _causes(triage: Triage) -> Iterator[Line]:
 def tested_sentence(tested: Tested) -> str:
     """The sum of what the runs of one system have tested."""
     phrase = tested.phrase + (f"; faults with an effect: {tested.families}" if tested.episodes else "")
-    if not tested.failover_missed:
-        return phrase
-    advice = "try more seeds, and check that the system can fail over"
-    return f"no failover was tested, although faults hit the leader: {advice}; {phrase}"
+    return f"{NO_FAILOVER}; {phrase}" if tested.failover_missed else phrase
 
 
-def totals(tally: Tally, *, files: bool = False) -> Iterator[Line]:
-    """For each system, what its runs have tested and warned of, and the assertions and branches not reached."""
+def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
+    """For each system, its warnings, and the assertions and branches not reached. `verbose` adds all counts."""
 
     def name(system: str) -> str:
         return plain(tally.name_of(system))
 
     for system, tested in sorted(tally.by_system.items()):
-        yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
+        if verbose:
+            yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
+        elif tested.failover_missed:
+            yield Line(f"{name(system)}: {NO_FAILOVER}", "unsure")
     for system, efforts in sorted(tally.efforts.items()):
-        if system in tally.sites or efforts.runs.keys() != {"drawn"}:
+        if system in tally.sites or (verbose and efforts.runs.keys() != {"drawn"}):
             yield Line(f"{name(system)}: {efforts.sentence(tally.sites.get(system, SiteCoverage()))}")
     for system, sites in sorted(tally.sites.items()):
-        if files and sites.tried:
+        if verbose and sites.tried:
             yield Line(f"{name(system)}: {sites.sentence}")
             yield from (Line(f"  {plain(row, 1_000)}", "dim") for row in sites.rows())
     for system, (runs, example) in sorted(tally.warned.items()):
-        yield Line(
-            f"{name(system)}: {number_of(runs, 'run')} passed with a warning, such as seed {example.seed}:", "unsure"
-        )
-        yield from (
-            Line(f"  {plain(text, 1_000)}", "unsure") for text in example.run_warnings if text not in example.ignored
-        )
+        others = f" ({number_of(runs - 1, 'other passing run')} also had warnings)" if runs > 1 else ""
+        for text in example.run_warnings:
+            if text not in example.ignored:
+                yield Line(f"warning: {name(system)}, seed {example.seed}: {plain(text, 1_000)}{others}", "unsure")
+    yield from (Line(text, "unsure") for text in tally.caveat_sentences)
     yield from excuse_lines(tally)
     for system, shares in tally.assertions.items():
         yield from _share_lines(tally.name_of(system), shares)
@@ -300,6 +303,25 @@ def _repeated_examples(rows: Sequence[Repeat]) -> Iterator[str]:
         yield "Its example now passes." if len(rows) == 1 else f"{many} {len(rows)} examples now pass."
 
 
+def _brief_cause(cause: Cause, label: str) -> Iterator[Line]:
+    """Yield a line such as `new  3 × paxos: lost write (bug lazy-disk); required faults: kill`, and a command."""
+    shown = cause.explanation
+    prefix = f"{label}  " if label else ""
+    indent = " " * max(2, len(prefix))
+    text = plain(counted_name(cause), 400)
+    if cause.options:
+        text += f" ({plain(cause.options)})"
+    if shown.needs is not None:
+        text += f"; required faults: {needs(cause)}"
+    yield Line(prefix + text, "dim" if cause.known else TONES.get(shown.row.grade, "unsure"))
+    if not cause.failed or shown.report is None:
+        yield Line(f"{indent}seed {shown.row.seed}: {plain(shown.sentence, 1_000)}")
+    if shown.place:
+        yield Line(f"{indent}location: {plain(shown.place, 1_000)}")
+    command = shown.command if shown.report is None else replay_command(shown.report.parent, "show")
+    yield Line(indent + command, "command")
+
+
 def _cause(cause: Cause, label: str) -> Iterator[Line]:
     shown = cause.explanation
     tone: Tone = "dim" if cause.known else TONES.get(shown.row.grade, "unsure")
@@ -315,8 +337,7 @@ def _cause(cause: Cause, label: str) -> Iterator[Line]:
     if shown.place:
         yield Line(f"  location: {plain(shown.place, 1_000)}")
     if shown.needs is not None:
-        function = f"; detected in {plain(shown.function)}" if shown.function else ""
-        yield Line(f"  required faults: {needs(cause)}{function}")
+        yield Line(f"  required faults: {needs(cause)}")
     yield Line(f"  {shown.command}", "command")
 
 

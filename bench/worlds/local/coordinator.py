@@ -221,7 +221,7 @@ class Coordinator(Supervisor[Server]):
             if not self._begun or not self.injector.excuse(server.name):
                 raise
             excuse = self.injector.exited(server.name)
-            self._reports.append(Crashed(server.name, str(error), excuse, origin=error.origin))
+            self._reports.append(Crashed(server.name, str(error), excuse, origin=error.origin, log=error.log))
             self.wake()
 
     def _take_in(self, server: Server, said: Port | Reached | Became | State) -> None:

@@ -9,8 +9,9 @@ import msgspec
 
 from splitbrain.errors import ContractError, WorldError
 from splitbrain.nemesis.family import Family
+from splitbrain.reports.crash_text import quoted_log
 
-from ..crash import CrashError, ending, origin_of_exit, tail_of
+from ..crash import CrashError, ending, origin_of_exit, tail_lines
 from ..processes.launch import PATIENCE
 from ..processes.networks.channel import Channel, ClosedError, GarbledError, LostError
 from ..processes.throttling import tree
@@ -115,8 +116,9 @@ class Server:
             code = self._process.wait()
             if self._process.lost:
                 raise LostError(self._process.lost) from None
-            sentence = f"{self.name} exited unexpectedly, {ending(code)}: {tail_of(self._log)}"
-            raise EndedError(sentence, origin_of_exit(code, self._log), self.name) from None
+            log = tail_lines(self._log)
+            sentence = f"{self.name} exited unexpectedly, {ending(code)}: {quoted_log(log)}"
+            raise EndedError(sentence, origin_of_exit(code, self._log), self.name, log) from None
         if isinstance(frame, Failed):
             raise WorldError(frame.reason) if frame.innocent else CrashError(frame.reason, frame.origin)
         return frame

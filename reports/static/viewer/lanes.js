@@ -139,7 +139,7 @@ export class Lanes {
    * @param {string} group
    */
   #shortName(node, group) {
-    const fits = node.length * 7.5 <= this.#spacing;
+    const fits = (node.length + 1) * 7.5 <= this.#spacing;
     if (fits) return node;
     return (node.startsWith(group) && node.slice(group.length)) || node.replace(/^(process|client) /, "");
   }

@@ -6,6 +6,8 @@ import { bisect } from "./lists.js";
 /** @import { Run } from "./run.js" */
 /** @import { Filter, Range, Selection, TraceEvent, View } from "./types.js" */
 
+const SMALLEST_VISIBLE_SHARE = 0.1;
+
 export class Store {
   /** @type {{ parts: (keyof View)[], draw: () => void }[]} */
   #subscribers = [];
@@ -15,6 +17,7 @@ export class Store {
     const level = run.events.some((event) => event.key) ? "key" : "all";
     const filter = { level, search: "", node: "", type: "" };
     const event = openingEvent(run);
+    const range = openingRange(run);
     this.run = run;
     /** @type {View} */
     this.view = {
@@ -22,7 +25,8 @@ export class Store {
       panel: run.data.is_stuck || run.functions.length === 0 ? "state" : "source",
       selection: { time: run.data.span[0] },
       filter,
-      rows: filtered(run, filter),
+      range,
+      rows: filtered(run, filter, range),
     };
     this.select(event);
     this.initial = this.view;
@@ -141,11 +145,27 @@ export class Store {
 }
 
 /**
- * The failure, or the server's handler that led to it, so that the report opens with source code.
+ * The time around the key events, if they would be too narrow to see in an overview of the whole run.
+ * @param {Run} run
+ * @returns {Range | undefined}
+ */
+function openingRange(run) {
+  const times = run.events.filter((event) => event.key).map((event) => event.time);
+  const [start, end] = run.data.span;
+  const [first, last] = [Math.min(...times), Math.max(...times)];
+  const length = last - first;
+  if (length <= 0 || length > SMALLEST_VISIBLE_SHARE * (end - start)) return undefined;
+  return [Math.max(start, first - length / 4), Math.min(end, last + length / 4)];
+}
+
+/**
+ * The server's handler at the point of no return or before the failure, so that the report opens with source code.
  * @param {Run} run
  */
 function openingEvent(run) {
   if (run.data.is_stuck) return run.failure ?? run.events.at(-1);
+  const decisive = run.event(run.trace.conclusions?.point_of_no_return);
+  if (decisive?.code && run.servers.includes(decisive.node ?? "")) return decisive;
   for (let event = run.failure; event; event = run.event(event.cause)) {
     if (event.code && run.servers.includes(event.node ?? "")) return event;
   }

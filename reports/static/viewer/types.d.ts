@@ -74,6 +74,7 @@ export type Trace = {
   functions?: SourceFunction[];
   ownership?: { key: string; group: string; start: number; end: number }[];
   final_states?: FinalState[];
+  conclusions?: { point_of_no_return?: number };
 };
 
 export type Operation = {

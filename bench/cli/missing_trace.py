@@ -1,0 +1,46 @@
+"""Provides the trace of a passing or inconclusive run for `show` and `explain`."""
+
+from pathlib import Path
+
+from splitbrain.errors import UsageError
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.record import RunRecord
+from splitbrain.reports.trace.storage import TRACE, trace_bytes
+from splitbrain.support import output_file
+from splitbrain.support.interrupts import PRESSES
+
+from ..definition import catalogue
+from ..directories.directory import explained, read_plan
+from ..directories.names import REPORT
+from ..driving.preparation import Prepared, prepare
+from ..driving.replay_command import replay_command
+from ..inquiry.on_demand import traced_run
+from ..keeper import report_of
+from ..worlds.choice import kind_of_test
+from .foreign_runs import inspecting
+from .recorded_runs import recorded_here
+from .terminal import announce
+
+
+def record_trace(directory: Path, record: RunRecord, since: int = 0) -> tuple[Prepared, JudgedRun]:
+    """Rerun a saved run with tracing. Raises SplitbrainError if it cannot be reproduced, or must not be."""
+    with inspecting(directory):
+        if not catalogue.may_load():
+            advice = f"if you trust it, rerun it with `{replay_command(directory)}`"
+            raise UsageError(f"this run's code is outside the current project: {advice}")
+    recorded = recorded_here(directory)
+    if not (record.is_complete and kind_of_test(recorded.test).repeatable):
+        raise UsageError("only a complete simulated run can be traced afterward: see its report and logs")
+    announce("rerunning to record the trace")
+    prepared = prepare(recorded.test, read_plan(directory))
+    return prepared, traced_run(prepared, recorded, record, since)
+
+
+def add_trace(directory: Path, record: RunRecord) -> None:
+    """Record the trace of a saved run, and add it to the run's directory and report."""
+    prepared, run = record_trace(directory, record)
+    assert run.trace is not None
+    page = report_of(prepared.test, run, prepared.workload.checkers)
+    with PRESSES.held(), explained(directory):
+        output_file.write(directory / REPORT, [page.encode()])
+        output_file.write(directory / TRACE, [trace_bytes(run.trace)])

@@ -1,0 +1,75 @@
+"""Records the trace of a saved simulated run that did not fail. Such a run is saved without one, to keep it fast."""
+
+from dataclasses import replace
+from math import inf
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import ContractError
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.record import RunRecord
+from splitbrain.reports.trace.from_messages import trace_of_messages
+from splitbrain.reports.trace.from_steps import trace_of_steps
+from splitbrain.reports.trace.schema import Trace
+from splitbrain.reports.trace.steps import MOST
+
+from ..directories.directory import Recorded
+from ..driving.driver import watch_of
+from ..driving.preparation import Prepared
+from ..judging.guarded_checker import Guarded
+from ..judging.played import Played
+from ..judging.stages import judging
+from ..keeper import Keeper
+from ..playing import play
+from .failed_run import FailedRun
+from .inquiry import MOST_EVENTS, WATCHED
+from .rerun import observed
+from .servers import servers_of
+
+
+def traced_run(prepared: Prepared, recorded: Recorded, record: RunRecord, since: int = 0) -> JudgedRun:
+    """Rerun a test, and return the run with its trace. Raises ContractError if the rerun differs from the `record`.
+
+    A long run of Python code is traced in one window of events, which starts `since` nanoseconds into the run.
+    """
+    with TemporaryDirectory(prefix="splitbrain-") as scratch:
+        with Keeper(Path(scratch) / "run", lambda: recorded, prepared.plan, late=False) as keeper:
+            played = play(prepared, keeper, None, False, False).played
+        if played.interrupted:
+            raise KeyboardInterrupt
+        _require_same(played.world.trace.hash, record)
+        checkers = [Guarded(checker) for checker in prepared.workload.checkers]
+        *_, checked = judging(played.history, checkers, Budget(), requested=True)
+        run = FailedRun(played=played, record=record, verdicts=checked.verdicts, groups=prepared.deployment.groups)
+        if prepared.kind.inspect is None:
+            return replace(run.judged, trace=_trace_of_programs(run))
+        return _with_state(prepared, played, run.judged, record.started_at + since if since else 0)
+
+
+def _with_state(prepared: Prepared, played: Played, run: JudgedRun, start: int) -> JudgedRun:
+    """Run Python nodes or services once more, and record their state and executed lines."""
+    event_count = played.world.trace.count
+    if event_count > MOST_EVENTS:
+        raise ContractError(f"the run has more than {MOST_EVENTS:,} events: run it again with fewer --operations")
+    end = inf if event_count <= WATCHED else start + run.record.ended_at * WATCHED / event_count
+    watch = watch_of(prepared, has_monitors=bool(prepared.system.monitors))
+    world, _ = observed(prepared, watch, lambda: None, [(start, end)])
+    _require_same(world.record().trace.hash, run.record)
+    deployment = prepared.deployment
+    groups = {name: deployment.groups.get(name, "") for name in deployment.servers}
+    run = replace(run, servers=servers_of(tuple(groups), (), world.observed.steps, played.world.roles))
+    return replace(run, trace=trace_of_steps(world.observed, run, groups))
+
+
+def _trace_of_programs(run: FailedRun) -> Trace:
+    recorded = run.played.world.trace
+    maelstrom_messages = list(recorded.events())
+    if 0 < len(maelstrom_messages) <= MOST:
+        return trace_of_messages(maelstrom_messages, run.judged, recorded.keys)
+    return run.explained().trace
+
+
+def _require_same(event_log: str, record: RunRecord) -> None:
+    if event_log != record.event_log:
+        raise ContractError("a rerun differed from the saved run: `splitbrain replay` shows where")
