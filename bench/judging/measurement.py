@@ -63,7 +63,8 @@ class Measurement:
         world = self.played.world
         roles = world.roles if world.servers is None else world.servers.roles
         until = min((each.started or 0 for each in self.after_heal), default=inf)
-        return Leaders([span for span in roles if span.start <= until], self._groups)
+        first_fault = min((each.started or 0 for each in self.effective), default=self.end)
+        return Leaders([span for span in roles if span.start <= until], self._groups, first_fault)
 
     @cached_property
     def on_leaders(self) -> list[Effect]:

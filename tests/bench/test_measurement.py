@@ -238,6 +238,21 @@ def test_failovers_are_counted_in_each_group(spans: list, failovers: int | None)
     assert Leaders([RoleSpan(*span) for span in spans], GROUPS).failovers == failovers
 
 
+@pytest.mark.parametrize(
+    ("later", "failovers", "primaries"),
+    [
+        ([], 0, {"a", "b"}),
+        ([("a", "primary", 6, 9), ("b", "primary", 7, 9)], 0, {"a", "b"}),
+        ([("c", "primary", 6, 9), ("a", "primary", 7, 8), ("a", "replica", 8, 9)], 1, {"b", "c"}),
+    ],
+    ids=["no change", "restarts", "promotion"],
+)
+def test_concurrent_primaries_are_not_failovers(later: list, failovers: int, primaries: set[str]) -> None:
+    spans = [("a", "primary", 0, 5), ("b", "primary", 1, 5), ("c", "replica", 0, 6), *later]
+    leaders = Leaders([RoleSpan(*span) for span in spans], GROUPS, first_fault=5)
+    assert (leaders.failovers, set(leaders.at(9))) == (failovers, primaries)
+
+
 @pytest.mark.parametrize(("cut", "away"), [("ab ac", True), ("ab ba", False), ("bc cb", False)])
 def test_a_partition_takes_the_leader_away_if_it_leaves_it_no_majority(cut: str, away: bool) -> None:
     unit = Unit(fault=Fault(unit=0, family="partition", at=1, lasts=1), grudge=tuple(map(tuple, cut.split())))
