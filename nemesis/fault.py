@@ -38,7 +38,7 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
         n: The trigger fires at the n-th matching event.
         after: Events before this time do not count.
         node: Counts only events at these nodes: comma-separated names, `primaries` (the current leaders), `followers`,
-            `unit:3` (the servers that fault 3 hit) or `others:3`. Empty counts all.
+            `role:NAME`, `unit:3` (the servers that fault 3 hit), `others:3` or `rest:3`. Empty counts all.
         follows: The number of another fault. Only events after its start count. The events `start` and `stop` are the
             start and the end of that fault.
         wait: The time between the event and the start of the fault. The events `outage`, `failover` and `return` use

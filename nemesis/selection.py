@@ -160,6 +160,12 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
     return (*swarm, *(name for name in asked if name not in swarm))
 
 
+def families_named(name: str, model: FaultModel) -> Sequence[str]:
+    """The families and patterns that one name in --faults can stand for, whatever the fault model allows."""
+    families = _meant(name, model, within=())
+    return (*families, "corruption") if name == "disk" else families
+
+
 def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
     """The DEMANDS that are meant by `swarm`, `none`, or names joined by commas. Raises as `parse` does."""
     if not is_swarm(faults):

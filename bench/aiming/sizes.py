@@ -17,9 +17,10 @@ SIZES: Final = ("operations", "rate", "keys", "servers", "clients", "timeout")
 
 
 def given(test: Test) -> list[str]:
-    """The sizes that are not the defaults of the test's system."""
+    """The sizes that are not the defaults of the test's system, or that the user has pinned."""
     usual = with_usual(test, SIZES)
-    return [name for name in SIZES if getattr(test, name) != getattr(usual, name)]
+    pinned = ["operations"] if test.pins_operations else []
+    return [name for name in SIZES if name in pinned or getattr(test, name) != getattr(usual, name)]
 
 
 def with_usual(test: Test, names: Collection[str]) -> Test:

@@ -116,6 +116,8 @@ class Workload:
 
     def lasts(self, test: "Test") -> int:
         """How long the fault phase of a test is expected to be (nanoseconds)."""
+        if test.is_counted:
+            return test.operations * self.pace(test)
         return test.time if test.requests else min(test.time, test.operations * self.pace(test))
 
 

@@ -63,7 +63,7 @@ def sharded_store(*, loses_z: bool, refusals: int, liveness: int | None = 5 * SE
 
         return Deployment({"s1": Server}, {"s1": "server"}, Client)
 
-    model = FaultModel({"server": Tolerance(kill=1)}, liveness=liveness, note="")
+    model = FaultModel({"server": Tolerance(kill=1, pause=1)}, liveness=liveness, note="")
     return System(name="shards", summary="", deploy=deploy, fault_model=model, workloads=("read_write",), servers=1)
 
 

@@ -3,6 +3,7 @@
 import pytest
 
 from splitbrain import Fault, Test, UsageError, run
+from splitbrain.bench.aiming.scheduler import kinds_of
 from splitbrain.bench.cli.campaign_file import of_tests
 from splitbrain.bench.driving.replay_command import command
 from splitbrain.support.units import SECOND
@@ -22,9 +23,35 @@ def test_an_explicit_time_is_used_up():
 
 def test_the_result_names_the_limit_that_ended_the_run():
     assert "reached --operations 10" in run("exactly_once", faults="none", operations=10).record.sentence
-    assert (
-        "of 500 operations: pass --time" in run("exactly_once", faults="none", operations=500, rate=1).record.sentence
-    )
+    (caveat,) = run("exactly_once", faults="none", operations=500, rate=1, planner=6).record.caveats
+    assert caveat.code == "fewer-operations"
+
+
+@pytest.mark.parametrize("operations", [60, 100], ids=["other value", "default value"])
+def test_explicit_operations_lift_the_default_time(operations):
+    result = run("exactly_once", operations=operations, rate=1, faults="kill")
+    assert sum(each.invoked < result.record.healed_at for each in result.history) == operations
+    assert max(each.started or 0 for each in result.record.effects) > result.test.time
+
+
+def test_explicit_operations_are_reached_by_a_system_that_is_slower_than_the_rate():
+    slow = Fault(family="messages.delay", on="all", at=0, lasts="1h", rate=1, delay="400ms")
+    result = run("exactly_once", operations=150, clients=1, faults=[slow])
+    assert sum(each.invoked < result.record.healed_at for each in result.history) == 150
+    assert result.record.healed_at > result.test.time
+
+
+def test_explicit_operations_do_not_prolong_a_run_in_which_nothing_succeeds():
+    result = run("exactly_once", operations=500, faults=[Fault(family="kill", on="all", at="5s", lasts="1h")])
+    assert result.record.healed_at < 27 * SECOND
+
+
+@pytest.mark.parametrize("operations", [100, 5000])
+def test_explicit_operations_are_reproduced_and_disable_quorum_churn(operations):
+    test = Test("paxos", operations=operations)
+    assert eval(repr(test)) == test
+    assert from_options(*command(test).replace("--seed 0", "").split()[3:]) == test
+    assert kinds_of(test) == ("drawn",)
 
 
 @pytest.mark.parametrize("recorded", [{"planner": 5}, {"schedule": [KILL]}])
