@@ -123,6 +123,7 @@ class Model:
       must not change what happened.
     - `summary`: a one-line description of the operations.
     - `others`: additional operation names that `adapt` accepts.
+    - `fits`: accepted for models written for release 0.1, and ignored.
     - `assumes`: assumptions to display with the verdict.
     - `anomaly(culprit, kept, operations)`: a display name for the violation, and operations that help explain it.
       `culprit` is the operation whose return made the history non-linearizable, `kept` is the counterexample including
@@ -152,6 +153,7 @@ class Model:
     describe_state: Callable[[State], str] = show
     specialised: "Callable[[Sequence[Operation]], Model] | None" = None
     marks: Callable[[Operation], Marks] = lambda _: Marks()
+    fits: Callable[[Operation], bool] = lambda _: True
 
     def __post_init__(self) -> None:
         """Take any collection of names. Raises UsageError for what no model can be made of."""

@@ -98,6 +98,11 @@ class Transactions(Struct, frozen=True, dict=True):
     items: "Callable[[], Transactions] | None" = None
     unsure: Sequence[int] = ()
 
+    @property
+    def outline(self) -> "Envelopes | None":
+        """The name of `envelopes` up to release 0.5."""
+        return self.envelopes
+
     def __len__(self) -> int:
         return len(self.process)
 
