@@ -82,11 +82,21 @@ def write_finished(
 def report_of(test: Test, run: JudgedRun, checkers: Sequence[Checker], smallest: JudgedRun | None = None) -> str:
     """The page of a run. That of a lab solution is redacted, because students and teachers pass such pages around."""
     from splitbrain.reports.page import render  # Most runs of a series are not kept, and do without Jinja.
-    from splitbrain.reports.viewer.redaction import redacted_page
+    from splitbrain.reports.viewer.redaction import without_solution
 
     to_shrink = "" if smallest or test.requests else run_id(test)  # Only a shrunk run has fixed requests.
-    page = render(run.record, run.history, run.verdicts, run.servers, smallest, to_shrink, checkers, trace=run.trace)
-    return redacted_page(page) if is_solution(test.system) else page
+    redact = without_solution if is_solution(test.system) else None
+    return render(
+        run.record,
+        run.history,
+        run.verdicts,
+        run.servers,
+        smallest,
+        to_shrink,
+        checkers,
+        trace=run.trace,
+        redact=redact,
+    )
 
 
 class Keeper:

@@ -1,6 +1,6 @@
 """The report of one run: a single HTML file that needs no network and is equal to the byte for equal runs."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -36,21 +36,26 @@ def render(
     checkers: Sequence[Checker] = (),
     adapted: History | None = None,
     trace: Trace | None = None,
+    redact: Callable[[JudgedRun], JudgedRun] | None = None,
 ) -> str:
     """The whole report as HTML. Nothing in it depends on when or where it was made.
 
     If the run was shrunk, the page opens on the `smallest` run, and has a switch to the original one. With a `run_id`,
     it has the command that shrinks the run. With the `checkers` that gave the verdicts, it has the linearization
     diagram. `adapted` is the history as they were given it, if that differs. Without a `trace`, the events are taken
-    from the history.
+    from the history. `redact` is applied to both runs.
     """
     run = JudgedRun(record, history, verdicts, servers, trace)
-    original = RunView("original", run, checkers, adapted)
+    if redact is not None:
+        run, smallest = redact(run), smallest and redact(smallest)
+    views = [RunView("original", run, checkers, adapted, is_redacted=redact is not None)]
+    if smallest is not None:
+        views.insert(0, RunView("shrunk", smallest, checkers, is_redacted=redact is not None))
     return render_template(
         "report.html",
         styles=STYLES,
         script=viewer_script(),
-        views=[RunView("shrunk", smallest, checkers), original] if smallest else [original],
+        views=views,
         reduction=reduction(smallest.size, run.size) if smallest else "",
         run_id=run_id,
     )

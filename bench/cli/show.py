@@ -3,22 +3,28 @@
 import os
 import sys
 import webbrowser
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import click
 
+from splitbrain.checkers.checker import Checker
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
+from splitbrain.reports.page import render
 from splitbrain.reports.summary import Line
 from splitbrain.reports.trace.storage import TRACE
-from splitbrain.reports.viewer.redaction import redacted_page
+from splitbrain.reports.viewer import redaction
 from splitbrain.reports.words import printable
 from splitbrain.support import output_file
 
 from ..campaign.running.store import PAGE
 from ..directories.directory import explained, read_record, without_page
-from ..directories.names import CAMPAIGN, REPORT
+from ..directories.names import CAMPAIGN, REPORT, RESULTS, SMALLEST
+from ..directories.stored_run import read_run
 from ..driving.replay_command import replay_command
 from ..exits import INVALID, of_grade
+from ..judging.checker_choice import checkers_of_run
 from .chosen_run import choose_run
 from .common_options import runs_dir
 from .help import Command
@@ -87,11 +93,15 @@ def _add_missing_trace(directory: Path) -> None:
 def _write_redacted(page: Path, target: Path) -> None:
     if page.name != REPORT:
         raise UsageError(f"{page.parent} is a campaign: pass one of its runs with --redacted")
-    try:
-        text = redacted_page(page.read_text("utf-8"))
-    except (OSError, ValueError):
-        advice = f"`{replay_command(page.parent)}` writes a new one"
-        raise RunDirectoryError(f"{page}: the report is damaged, or from an earlier release: {advice}") from None
+    directory = page.parent
+    run = read_run(directory)
+    smallest = read_run(directory / SMALLEST) if (directory / SMALLEST / RESULTS).exists() else None
+    checkers: Sequence[Checker] = ()
+    with suppress(SplitbrainError):  # A user's own workload is not loaded, so it gets no linearization diagram.
+        choice = checkers_of_run(run.history, directory)
+        checkers = choice.checkers if choice.from_run else ()
+    parts = run.record, run.history, run.verdicts, run.servers, smallest
+    text = render(*parts, checkers=checkers, trace=run.trace, redact=redaction.redacted)
     with explained(target):
         output_file.write(target, [text.encode()])
 

@@ -72,7 +72,7 @@ class RunData(msgspec.Struct, frozen=True, kw_only=True):
     is_redacted: bool = False
 
 
-def run_data(run: JudgedRun, trace: Trace, counterexample: Evidence | None) -> RunData:
+def run_data(run: JudgedRun, trace: Trace, counterexample: Evidence | None, *, is_redacted: bool = False) -> RunData:
     """Of a long run, only the operations and log lines around the failure are included."""
     record, history = run.record, run.history
     clock = format_of(history, record.started_at)
@@ -105,7 +105,8 @@ def run_data(run: JudgedRun, trace: Trace, counterexample: Evidence | None) -> R
         is_stuck=run.violation is not None and run.violation.kind == "liveness",
         roles=list(_roles(run, faults)),
         faults=faults,
-        logs=_logs(run, trace),
+        logs=[] if is_redacted else _logs(run, trace),
+        is_redacted=is_redacted,
     )
 
 

@@ -5,14 +5,11 @@ looks back, and saves a third of the size.
 """
 
 import gzip
-import zlib
-from base64 import b64decode, b64encode
-from typing import Any
+from base64 import b64encode
 
 import msgspec
 from msgspec.structs import replace
 
-from ..trace.rows import Row
 from .data import RunData
 
 
@@ -24,21 +21,3 @@ def packed(data: RunData) -> str:
     columns = {name: [record.get(name) for record in records] for name in names}
     document = msgspec.json.encode([replace(data, rows=[]), columns])
     return b64encode(gzip.compress(document, compresslevel=6, mtime=0)).decode()
-
-
-def unpacked(text: str) -> RunData:
-    """Raises ValueError if the text is damaged."""
-    try:
-        data, columns = msgspec.json.decode(gzip.decompress(b64decode(text)))
-        rows = [(record, [record[name] for name in Row._fields]) for record in _records(columns)]
-        return msgspec.convert(data | {"rows": rows}, RunData)
-    except (OSError, EOFError, zlib.error, msgspec.DecodeError) as error:
-        raise ValueError(f"damaged run data: {error}") from error
-
-
-def _records(columns: dict[str, list[Any]]) -> list[dict[str, Any]]:
-    records = (
-        {name: value for name, value in zip(columns, values, strict=True) if value is not None}
-        for values in zip(*columns.values(), strict=True)
-    )
-    return sorted(records, key=lambda record: record["id"])

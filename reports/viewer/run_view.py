@@ -42,6 +42,7 @@ class RunView:
     run: JudgedRun
     checkers: Sequence[Checker]
     adapted: History | None = None
+    is_redacted: bool = False
 
     @cached_property
     def trace(self) -> Trace:
@@ -49,7 +50,7 @@ class RunView:
 
     @cached_property
     def data(self) -> RunData:
-        return run_data(self.run, self.trace, self.counterexample)
+        return run_data(self.run, self.trace, self.counterexample, is_redacted=self.is_redacted)
 
     @property
     def packed_data(self) -> str:

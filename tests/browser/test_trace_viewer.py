@@ -24,7 +24,7 @@ from samples.traced_run import (
 )
 
 from splitbrain.reports.trace.schema import FinalState, Node, Ownership, Window
-from splitbrain.reports.viewer.redaction import redacted_page
+from splitbrain.reports.viewer.redaction import redacted
 
 pytestmark = pytest.mark.slow
 
@@ -285,7 +285,7 @@ def test_markup_stays_text(viewer: Viewer) -> None:
 
 
 def test_a_redacted_report_keeps_its_events(blank: Viewer) -> None:
-    blank.open(redacted_page(page_of(traced_run())))
+    blank.open(page_of(traced_run(), redact=redacted))
     assert (blank.rows, blank.press("ArrowLeft")) == (KEY_EVENTS, GET)
     assert blank.texts(".panels [role=tab]") == ["Cluster"]
 

@@ -1,17 +1,31 @@
 """Reads the compressed data in a run report."""
 
+import base64
+import gzip
 import html
+import re
 
 import msgspec
 
+from splitbrain.reports.trace.rows import Row
 from splitbrain.reports.viewer.data import RunData
-from splitbrain.reports.viewer.packing import unpacked
-from splitbrain.reports.viewer.redaction import RUN_DATA
+
+RUN_DATA = re.compile(r'(?<=<script class="run-data" type="text/plain">)[^<]+')
 
 
 def runs_in(page: str) -> list[RunData]:
     """The data of each run, the minimized one first."""
     return [unpacked(text) for text in RUN_DATA.findall(page)]
+
+
+def unpacked(text: str) -> RunData:
+    data, columns = msgspec.json.decode(gzip.decompress(base64.b64decode(text)))
+    rows = []
+    for values in zip(*columns.values(), strict=True):
+        event = {name: value for name, value in zip(columns, values, strict=True) if value is not None}
+        rows.append((event, [event[name] for name in Row._fields]))
+    rows.sort(key=lambda row: row[0]["id"])
+    return msgspec.convert(data | {"rows": rows}, RunData)
 
 
 def all_text(page: str) -> str:

@@ -1,50 +1,124 @@
-"""A redacted report has no source code and no state, neither visible nor in its data."""
+"""A redacted report has no source code, state, logs or error messages, neither visible nor in its packed data."""
 
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from kv_project import splitbrain
 from report_data import all_text, runs_in
 from samples.handmade import record
 from samples.traced_run import page_of, traced_run
+from traced import needs_tracer
 
 from splitbrain import run
 from splitbrain.bench.cli import main
-from splitbrain.reports.record import Crash
-from splitbrain.reports.trace.schema import Event
-from splitbrain.reports.viewer.redaction import redacted_page
+from splitbrain.reports.origin import Origin
+from splitbrain.reports.record import Crash, Finding, Liveness
+from splitbrain.reports.trace.schema import Event, Message
+from splitbrain.reports.viewer.redaction import redacted, without_solution
+
+MARKER = "canary"
+ORIGIN = Origin("crash", MARKER, "KeyError", f"/{MARKER}/kv.py", "load", 3, MARKER)
+FAILURES = {
+    "crash": {"crashes": (Crash(node="s1", sentence=MARKER, time=1, traceback=(MARKER,), origin=ORIGIN),)},
+    "invariant": {"findings": (Finding(monitor="one-vote", sentence=MARKER, node="s1", time=1),)},
+    "assertion": {"findings": (Finding(monitor="no gaps", sentence=MARKER, node="s1", time=1, is_assertion=True),)},
+    "check": {"findings": (Finding(monitor="paid", sentence=MARKER, node="", time=1, is_check=True, reason=MARKER),)},
+    "liveness": {"liveness": Liveness(promised=True, met=False, sentence=MARKER)},
+    "inconclusive": {"grade": "vacuous", "warnings": (MARKER,)},
+}
+SERVER = """
+import os, socketserver, sys
+
+data, requests = {}, []
+
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        for line in self.rfile:
+            canary_password, key, *value = line.split()
+            requests.append(line)
+            print("ERROR canary_log", file=sys.stderr, flush=True)
+            bug = sys.argv[1] if len(requests) > 40 else ""
+            if bug == "crash":
+                os._exit(3)
+            if bug == "liveness" or (bug and len(requests) % 5 == 0):
+                self.wfile.write(b"ERR canary_error\\n")
+                continue
+            if value and not bug:
+                data[key] = value[0]
+            self.wfile.write((b"OK" if value else data.get(key, b"NONE")) + b"\\n")
+
+socketserver.ThreadingTCPServer(("", 7000), Handler).serve_forever()
+"""
+ADAPTER = """
+import sys
+from splitbrain import Lines, store
+
+client = Lines(write="canary_login {key} {value}", read="canary_login {key}", ok="OK", missing="NONE")
+system = store(sys.executable + " server.py BUG", port=7000, servers=1, durable=False, client=client)
+"""
 
 
-@pytest.mark.parametrize("secret", ["self.full", "Store.on_put", "genesis", "journaled", "data.x", "token = 17"])
-def test_both_runs_lose_their_source_state_and_tracebacks(secret: str) -> None:
-    crash = Crash(node="s1", sentence="s1 raised KeyError", time=1, traceback=("<!--/private-->", "token = 17"))
-    page = page_of(replace(traced_run(), record=record(crashes=(crash,)), trace=None), traced_run())
-    assert secret in all_text(page)
-    assert secret not in all_text(redacted_page(page))
+@pytest.mark.parametrize("redact", [redacted, without_solution])
+@pytest.mark.parametrize(
+    "secret", ["self.full", "Store.on_put", "genesis", "journaled", '".data"', "token = 17", "stored x"]
+)
+def test_both_runs_lose_their_source_state_logs_and_tracebacks(secret, redact):
+    crash = Crash(node="s1", sentence="s1 raised KeyError", time=1, traceback=("token = 17",))
+    runs = replace(traced_run(), record=record(crashes=(crash,)), trace=None), traced_run()
+    assert secret in all_text(page_of(*runs))
+    assert secret not in all_text(page_of(*map(redact, runs)))
 
 
-def test_logs_are_removed_because_they_can_have_tracebacks() -> None:
-    line = Event(id=0, time=0, kind="log", node="s1", text="    return self.table[key]")
-    page = page_of(traced_run(events=(line,)))
-    for secret in (line.text, "stored x", 'data-tab="logs"'):
-        assert secret in all_text(page)
-        assert secret not in all_text(redacted_page(page))
+@pytest.mark.parametrize("kind", FAILURES)
+def test_no_description_of_a_failure_is_kept(kind):
+    fields = {"grade": "invalid", "sentence": MARKER, "command": MARKER} | FAILURES[kind]
+    failed = replace(traced_run(), record=record(**fields), verdicts=(), trace=None)
+    assert MARKER in all_text(page_of(failed))
+    assert MARKER not in all_text(page_of(redacted(failed))).lower()
+
+
+@pytest.mark.parametrize("kind", ["log", "event", "crash", "violation", "stall", "deliver"])
+def test_events_lose_their_text_and_payloads(kind):
+    message = Message(fields={".password": MARKER}, data=MARKER, size=6)
+    event = Event(id=0, time=0, kind=kind, node="s1", text=MARKER, message=message, details={"error": MARKER})
+    traced = traced_run(events=(event,))
+    assert MARKER in all_text(page_of(traced))
+    assert MARKER not in all_text(page_of(redacted(traced)))
 
 
 @pytest.mark.slow
-def test_show_writes_a_copy_and_refuses_a_page_that_it_cannot_redact(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@needs_tracer
+@pytest.mark.parametrize("bug", ["crash", "liveness", "lost-write"])
+def test_the_report_of_a_real_server_has_no_marker(tmp_path, monkeypatch, bug):
+    monkeypatch.setenv("BROWSER", "true")
+    project = tmp_path / "canary_folder"
+    project.mkdir()
+    (project / "server.py").write_text(SERVER)
+    (project / "kv.py").write_text(ADAPTER.replace("BUG", bug))
+    options = ["--faults=none", "--operations=80", "--seed=1", "--no-shrink"]
+    assert splitbrain(project, "run", str(project / "kv.py"), *options).returncode == 1
+    assert splitbrain(project, "show", "--redacted", "shared.html").returncode == 0
+
+    assert "canary_log" in all_text((project / "runs/latest/report.html").read_text())
+    shared = all_text((project / "shared.html").read_text()).lower()
+    assert shared.partition(MARKER)[2][:100] == ""
+
+
+@pytest.mark.slow
+def test_show_writes_a_copy_and_refuses_a_damaged_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("webbrowser.open", lambda url: True)
-    report = run("ping_pong", tmp_path / "run", bug="previous-ping", operations=5, faults="none").report
+    report = run("forgetful_nodes:system", tmp_path / "run", seed=1, faults="none").report
     copy = tmp_path / "shared.html"
     command = ["show", str(report.parent), "--redacted", str(copy)]
     assert main.run(command) == 0
-    (complete,), (redacted,) = runs_in(report.read_text()), runs_in(copy.read_text())
+    (complete,), (shared,) = runs_in(report.read_text()), runs_in(copy.read_text())
     assert complete.trace.functions
-    assert (redacted.trace.functions, len(redacted.rows)) == ((), len(complete.rows))
+    assert (shared.trace.functions, len(shared.rows)) == ((), len(complete.rows))
+    assert (shared.counterexample, shared.operations) == (complete.counterexample, complete.operations)
+    assert 'data-tab="linearization"' in copy.read_text()
 
     copy.unlink()
-    report.write_text("<p>A report of an earlier release</p>")
+    (report.parent / "results.json").write_text("{")
     assert main.run(command) == 254
     assert not copy.exists()

@@ -66,9 +66,11 @@ def traced_run(**changed: object) -> JudgedRun:
     return JudgedRun(record(findings=()), history, [check(history, "register")], servers, replace(trace, **changed))
 
 
-def page_of(run: JudgedRun, smallest: JudgedRun | None = None) -> str:
+def page_of(run: JudgedRun, smallest: JudgedRun | None = None, **options) -> str:
     checkers = [linearizable("register")]
-    return render(run.record, run.history, run.verdicts, run.servers, smallest, checkers=checkers, trace=run.trace)
+    return render(
+        run.record, run.history, run.verdicts, run.servers, smallest, checkers=checkers, trace=run.trace, **options
+    )
 
 
 def _events() -> list[Event]:
