@@ -17,9 +17,8 @@ from splitbrain.checkers.models.model import ANY, Step
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
-from splitbrain.systems.sharded.configuration import FIRST, balanced
 
-from .shard_master_model import INITIAL, MODEL, Assignment, step
+from .shard_master_model import INITIAL, MODEL, Assignment, balanced_assignments, step
 
 _TIMED_OUT: Final = "timed out"
 """The output of an operation that either took effect before its assumed return, or never."""
@@ -54,16 +53,24 @@ def _narrow_step(state: Assignment, operation: Operation) -> tuple[Step, ...]:
     """The second guess: among equally good assignments, the master chooses as the bundled one does."""
     steps = step(state, operation)
     if len(steps) > 1:
-        usual = balanced(state.owners, steps[0][1].members)
-        steps = tuple((output, after) for output, after in steps if after.owners == usual)
+        steps = (min(steps, key=lambda each: _tie_break(state, each[1])),)
     if operation.output == _TIMED_OUT:
         return ((ANY, state), *((ANY, after) for _, after in steps))
     return steps
 
 
+def _tie_break(before: Assignment, after: Assignment) -> tuple[list[bool], tuple[str, ...]]:
+    """Prefer to leave low shards in place, and then to give low shards to the first groups by name.
+
+    This only ranks assignments that the model allows, so a wrong guess costs time and cannot change a verdict.
+    """
+    has_moved = [old != new for old, new in zip(before.owners, after.owners, strict=True)]
+    return has_moved, after.owners
+
+
 _NARROW: Final = replace(
     MODEL,
-    initial=INITIAL._replace(owners=balanced(FIRST.owners, INITIAL.members)),
+    initial=INITIAL._replace(owners=min(balanced_assignments(INITIAL.members))),
     step=_narrow_step,
     beside=lambda operation: operation.output == _TIMED_OUT,
 )

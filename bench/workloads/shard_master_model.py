@@ -1,6 +1,6 @@
 """A sequential model of the shard master's `join`, `leave`, `move` and `query`.
 
-It follows the specification, and shares no logic with the bundled master. After a `join` or `leave` it allows every
+It follows the specification, and shares no code with the bundled master. After a `join` or `leave` it allows every
 balanced assignment that moves the fewest shards, so a solution of the lab may break ties in its own way.
 """
 
@@ -12,9 +12,16 @@ from typing import Final, NamedTuple, TypeAlias, cast
 from splitbrain.checkers.models.model import ANY, Model, one_object
 from splitbrain.checkers.models.values import same
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.systems.sharded.configuration import SHARDS, AsData
-from splitbrain.systems.sharded.messages import NEWEST
-from splitbrain.systems.sharded.system import GROUPS
+
+SHARDS: Final = 6
+GROUPS: Final = ("g1", "g2", "g3")
+NOBODY: Final = ""
+"""The owner of every shard before the first group joins."""
+NEWEST: Final = -1
+"""The input of a query for the newest configuration."""
+
+AsData: TypeAlias = tuple[int, tuple[str, ...], tuple[tuple[str, tuple[str, ...]], ...]]
+"""The output of a query: the configuration's number, the owner of each shard, and the servers of each group."""
 
 
 class Assignment(NamedTuple):
@@ -33,7 +40,7 @@ INITIAL: Final = Assignment(len(GROUPS) - 1, (), GROUPS[:-1])
 def step(state: Assignment, operation: Operation) -> Steps:
     """The allowed outputs, each with the next state. Of an older configuration, only its existence is checked."""
     if not state.owners:
-        starts = (state._replace(owners=owners) for owners in _balanced(state.members))
+        starts = (state._replace(owners=owners) for owners in balanced_assignments(state.members))
         return tuple(each for start in starts for each in step(start, operation))
     number, owners, members = state
     match operation.f, operation.input:
@@ -61,13 +68,17 @@ def _rebalance(state: Assignment, groups: set[str]) -> Steps:
 @cache
 def _nearest(owners: tuple[str, ...], members: tuple[str, ...]) -> list[tuple[str, ...]]:
     """The balanced assignments that move the fewest shards."""
-    moves = {each: sum(old != new for old, new in zip(owners, each, strict=True)) for each in _balanced(members)}
+    moves = {
+        each: sum(old != new for old, new in zip(owners, each, strict=True)) for each in balanced_assignments(members)
+    }
     fewest = min(moves.values())
     return [each for each, count in moves.items() if count == fewest]
 
 
 @cache
-def _balanced(members: tuple[str, ...]) -> list[tuple[str, ...]]:
+def balanced_assignments(members: tuple[str, ...]) -> list[tuple[str, ...]]:
+    """All assignments in which no group owns two shards more than another."""
+
     def is_balanced(owners: tuple[str, ...]) -> bool:
         counts = [owners.count(member) for member in members]
         return max(counts) - min(counts) <= 1

@@ -19,14 +19,12 @@ from splitbrain.checkers.signatures import Shape, Signature, Signatures
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.reports.words import counted
-from splitbrain.systems.sharded.configuration import NOBODY, SHARDS, AsData
-from splitbrain.systems.sharded.messages import NEWEST
-from splitbrain.systems.sharded.system import GROUPS
 
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names
 from .shard_master_check import check_master
+from .shard_master_model import GROUPS, NEWEST, NOBODY, SHARDS, AsData
 
 CONFIGURATION = "configuration"
 """The key of the orders to the shard master."""

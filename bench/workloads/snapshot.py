@@ -9,11 +9,13 @@ from splitbrain.checkers.signatures import Shape, Signature, Signatures
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
-from splitbrain.systems.snapshot.token_node import FIRST_TOKENS
 
 from ..definition.generators import Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
+
+FIRST_TOKENS = 10
+"""The number of tokens with which each server starts."""
 
 Counts: TypeAlias = tuple[tuple[str, int], ...]
 Channels: TypeAlias = tuple[tuple[str, tuple[int, ...]], ...]

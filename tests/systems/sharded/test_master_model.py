@@ -1,12 +1,15 @@
 """The check of the shard master, against the real master and against brute force."""
 
+import re
 from itertools import permutations
+from pathlib import Path
 from random import Random
 
 import pytest
 
 from splitbrain import History, Operation, run
-from splitbrain.bench.workloads.shard_master_check import check_master
+from splitbrain.bench import workloads
+from splitbrain.bench.workloads.shard_master_check import _NARROW, check_master
 from splitbrain.bench.workloads.shard_master_model import MODEL
 from splitbrain.checkers.checker import Budget
 from splitbrain.systems.sharded.master import ShardMaster
@@ -68,3 +71,18 @@ def test_a_run_fails_if_no_join_succeeds(monkeypatch):
         ShardMaster, "following", lambda self, f, given: None if f == "join" else following(self, f, given)
     )
     assert run("sharded", faults="none", servers=1, keys=1).found_by == ("linearizable",)
+
+
+def test_the_narrow_search_breaks_ties_like_the_real_master():
+    random, master, state = Random(1), ShardMaster(first_two(SERVERS)), _NARROW.initial
+    for _ in range(500):
+        f, group = random.choice(("join", "leave", "move")), random.choice(GROUPS)
+        given = (random.randrange(6), group) if f == "move" else group
+        master.execute(f, (group, tuple(SERVERS[group])) if f == "join" else given)
+        ((_, state),) = _NARROW.step(state, Operation(process=0, f=f, input=given, call=0))
+        assert state.owners == master.execute("query", -1)[1]
+
+
+def test_no_workload_or_checker_imports_a_system_under_test():
+    sources = "".join(path.read_text(encoding="utf-8") for path in Path(workloads.__file__).parent.glob("*.py"))
+    assert set(re.findall(r"splitbrain\.systems\.(\w+)", sources)) == {"maelstrom"}, "that module is only an adapter"
