@@ -19,7 +19,7 @@ from splitbrain.bench.aiming import search_run
 from splitbrain.bench.allowance import Allowance, OutOfTime, living_time
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.directories.directory import read_record
-from splitbrain.bench.investigation import Investigation
+from splitbrain.bench.investigation import Investigation, NotSaved
 from splitbrain.bench.second_failures import CUT, kept_second_failures
 from splitbrain.bench.shrinking.clues import clues_of
 from splitbrain.bench.shrinking.excerpts import late_excerpt
@@ -166,6 +166,16 @@ def test_a_trial_that_only_loses_liveness_is_shown_with_its_doubt(monkeypatch):
     investigation.record(replace(trial, record=msgspec.structs.replace(trial.record, grade="invalid", liveness=lost)))
     assert len(investigation.other_failures(first, first.directory)) == 1
     assert CUT in next(kept_second_failures(Path("first"))).text
+
+
+def test_a_saving_rerun_that_fails_differently_is_reported(monkeypatch):
+    made_up(monkeypatch)
+    first = run(STORE, world="simulated")
+    lost = Liveness(promised=True, met=False, sentence="no read was ok")
+    rerun = replace(first, verdicts=(), record=msgspec.structs.replace(first.record, liveness=lost))
+    investigation = Investigation()
+    assert isinstance(investigation.save(first, lambda: rerun), NotSaved)
+    assert investigation.other_failures(first, None) == [rerun]
 
 
 @pytest.mark.parametrize("count", range(4))

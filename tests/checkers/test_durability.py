@@ -4,6 +4,7 @@ from collections import Counter
 from itertools import combinations, permutations
 from random import Random
 
+from msgspec.structs import replace
 from samples.handmade import build
 
 from splitbrain.checkers.checker import Budget
@@ -65,6 +66,16 @@ def test_a_failed_final_read_is_no_pass_until_it_is_repeated():
     failed = (1, "read", None, None, "fail", SETTLED, SETTLED + 1)
     assert validity(WRITE, failed) == "unknown"
     assert validity(WRITE, failed, (1, "read", None, 1, "ok", SETTLED + 2, SETTLED + 3)) == "valid"
+
+
+def test_a_final_read_at_one_server_does_not_make_up_for_a_failed_one_at_another():
+    failed = (1, "read", None, None, "fail", SETTLED, SETTLED + 1)
+    history = build([WRITE, failed, (2, "read", None, 1, "ok", SETTLED + 2, SETTLED + 3)], nemesis=HEAL)
+    at_own_servers = history.with_operations(replace(each, node=f"c{each.process}") for each in history)
+    assert durable_writes.check(history, Budget()).validity == "valid"
+    verdict = durable_writes.check(at_own_servers, Budget())
+    assert verdict.validity == "unknown"
+    assert "1 of 2 final reads failed" in verdict.reason
 
 
 def test_an_empty_string_is_a_missing_key_for_get():
