@@ -21,6 +21,7 @@ from ..judging.caveats import caveats_of, extent_of
 from ..judging.grades import Observed, beyond, grade_of
 from ..judging.live_check import Watch
 from ..judging.measurement import Measurement
+from ..judging.missed_faults import missed_faults
 from ..judging.objections import Objection, objection_to
 from ..judging.played import Played
 from ..judging.responses.record import with_responses
@@ -55,6 +56,9 @@ def record_of(
     )
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
     reason_code = "" if graded == of_world else _reason_code(graded, found, played)
+    is_stopped_by_failure = grade in ("invalid", "crashed") and (test.heal_on_violation or test.stop_on_violation)
+    if not is_stopped_by_failure:
+        warnings = (*warnings, *(each.text for each in missed_faults(measured)))
     outage = unserved_majority(measured)
     if outage is not None and reason_code != "majority-unavailable":
         warnings = (*warnings, outage.sentence)

@@ -6,8 +6,8 @@ from splitbrain.systems.groups import tells_roles
 from splitbrain.systems.stores.adapter import StoreAdapter
 
 from ..definition.catalogue import bundled
-from ..definition.defaults import defaults_of
 from .measurement import Measurement, span_of
+from .missed_faults import missed_faults
 from .unread_keys import unread_keys
 
 
@@ -17,10 +17,15 @@ def caveats_of(run: Measurement) -> tuple[Caveat, ...]:
     if not run.is_chosen and run.played.summary.healed_at is not None:
         texts = {
             "fewer-operations": _operations_left(run),
+            "more-operations": _operations_exceeded(run),
             "no-failover": _no_failover(run),
             "incomplete-final-reads": unread_keys(run) or _unanswered(run),
         }
-    return (*(Caveat(code, text) for code, text in texts.items() if text), *run.played.world.caveats)
+    return (
+        *(Caveat(code, text) for code, text in texts.items() if text),
+        *missed_faults(run),
+        *run.played.world.caveats,
+    )
 
 
 def extent_of(run: Measurement) -> str:
@@ -33,15 +38,29 @@ def extent_of(run: Measurement) -> str:
 
 
 def _operations_left(run: Measurement) -> str:
-    """The caveat of a run whose default time ended before the number of operations that the user asked for."""
+    """The caveat of a run without --time that ended before the number of operations that the user asked for."""
     test = run.test
-    is_out_of_time = test.open_ended and run.end - run.played.summary.started_at >= test.time
-    if not is_out_of_time or run.requested >= test.operations or test.plan is not None:
+    if not test.open_ended or run.requested >= test.operations or test.plan or not test.has_explicit_operations:
         return ""
-    if test.operations == defaults_of(test.system, test.workload, test.world, test.options)["operations"]:
+    share = f"{run.requested:,} of {test.operations:,} operations"
+    successes = (each.completed or 0 for each in run.operations if each.outcome == "ok" and each.invoked < run.end)
+    started_at = run.played.summary.started_at
+    if test.is_counted and run.end - max(successes, default=started_at) >= test.time:
+        return f"the run ended after {share}, because none succeeded for {duration(test.time)}: pass --time"
+    if not test.is_counted and run.end - started_at >= test.time:
+        return f"the default time limit ended the run after {share}: pass --time"
+    return f"the fault phase ended after {share}: pass --time for a longer run"
+
+
+def _operations_exceeded(run: Measurement) -> str:
+    test = run.test
+    if not (test.plan and test.plan.chooses_faults and test.has_explicit_operations):
+        return ""
+    if run.requested <= test.operations:
         return ""
     return (
-        f"the default time limit ended the run after {run.requested:,} of {test.operations:,} operations: pass --time"
+        f"the run had {run.requested:,} operations: --operations {test.operations} does not limit crash-point "
+        "injection or quorum churn, but --time does"
     )
 
 

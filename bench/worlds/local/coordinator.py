@@ -292,4 +292,5 @@ def _watched(one: Armed, effects: Mapping[int, Effect]) -> Watched | None:
     trigger = one.trigger
     if trigger.moment in ("start", "stop") or (trigger.follows is not None and trigger.follows not in effects):
         return None
-    return Watched(trigger.moment, trigger.type, trigger.after, "" if ":" in trigger.node else trigger.node)
+    injector_selects = ":" in trigger.node or trigger.node == "followers"
+    return Watched(trigger.moment, trigger.type, trigger.after, "" if injector_selects else trigger.node)

@@ -1,0 +1,48 @@
+"""A requested fault hits the servers that its selector names, or the run reports that it did not."""
+
+import pytest
+
+from splitbrain import Fault, Trigger, run
+
+FIRST = Fault(unit=0, family="pause", on="s1,s2", at="100ms", lasts="500ms")
+
+
+def triggered_at(node: str, **options):
+    trigger = Trigger(moment="sync_done", node=node, follows=0, after="1s")
+    second = Fault(unit=1, family="pause", on="trigger", at=trigger, lasts="100ms")
+    return run("raft", faults=[FIRST, second], time="2s", **options).record
+
+
+def test_a_role_selects_the_servers_that_report_it():
+    assert triggered_at("role:leader").effects[1].targets == triggered_at("primaries").effects[1].targets != ()
+    assert triggered_at("role:leader", planner=6).effects[1].started is None
+
+
+def test_rest_selects_among_the_targets_of_its_fault():
+    assert triggered_at("rest:0").effects[1].targets in (("s1",), ("s2",))
+    assert triggered_at("rest:0", planner=6).effects[1].targets in (("s3",), ("s4",), ("s5",))
+
+
+@pytest.mark.parametrize(
+    ("fault", "code"),
+    [
+        ({"on": "trigger", "at": Trigger(moment="sync_done", node="role:misspelled")}, "fault-never-fired"),
+        ({"on": "s1", "at": "1h"}, "fault-never-fired"),
+        ({"on": "all", "at": "1s", "family": "crash"}, "fault-weakened"),
+    ],
+)
+def test_a_missed_fault_is_a_warning_and_a_caveat(fault, code):
+    missed = Fault(**{"unit": 1, "family": "pause", "lasts": "100ms", **fault})
+    record = run("raft", faults=[FIRST, missed], time="2s").record
+    (caveat,) = (each for each in record.caveats if each.code == code)
+    assert caveat.text in record.warnings
+
+
+def test_a_named_fault_type_gets_a_warning_exactly_if_it_never_fired():
+    seen = set()
+    for seed in range(20):
+        record = run("exactly_once", faults="kill,pause", operations=2, seed=seed).record
+        has_all = {each.family for each in record.effects if each.started is not None} >= {"kill", "pause"}
+        assert any("never fired" in text for text in record.warnings) != has_all
+        seen.add(has_all)
+    assert seen == {True, False}
