@@ -86,6 +86,7 @@ class StoreAdapter(Database):
         primaries = [each.name for each in site.servers() if self.writes_to in (each.name, each.group)]
         client = StoreClient(site, fallbacks, self.kinds, self._channel, primaries)
         client.reconnects = isinstance(self.client, Process)  # so that the program outlives an unknown outcome
+        client.chooses_server = isinstance(self.client, TcpProtocol)
         return client
 
     def _channel(self, site: Site, subject: Site | None = None) -> Channel:

@@ -42,5 +42,6 @@ class ServedRequests:
             return ""
         return (
             f"none of {self._reads:,} reads went to {', '.join(self._unread)}, so stale data there went unchecked; "
-            "start each read at the client's own server, and use at least one client per server"
+            "unless a client library chooses the server, start each read at the client's own server, and use at "
+            "least one client per server"
         )
