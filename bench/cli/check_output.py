@@ -70,7 +70,7 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
     width = max(len(each.label) for each in checked.alternatives)
     return [
         Line(
-            f"  {each.label:{width}} → {verdict_name(each.grade):9} "
+            f"  {each.label:{width}} → {'ambiguous' if each.next_question else verdict_name(each.grade):9} "
             + (each.advice or f"{join(command)} {each.options}"),
             "command",
         )

@@ -88,7 +88,8 @@ def _verdict(checked: CheckResult) -> Verdict:
         reason = f"there was nothing to check: {reason}"
     if checked.alternatives:
         reason += "".join(
-            f"\n  {each.label} → {verdict_name(each.grade)}: {each.advice or each.options}"
+            f"\n  {each.label} → {'ambiguous' if each.next_question else verdict_name(each.grade)}: "
+            f"{each.advice or each.options}"
             for each in checked.alternatives
         )
     verdicts = sorted(checked.verdicts, key=lambda verdict: _WORST.index(verdict.validity))

@@ -60,7 +60,13 @@ def test_printed_options_give_the_printed_verdicts(
         for each in found["depends_on"]:
             assert (checked(each["options"]) or {"grade": "unknown"})["grade"] == each["grade"], number
         again = checked(found["reading"]["options"])
-        assert again["grade"] == (found["depends_on"] or [found])[0]["grade"], number
+        default = (found["depends_on"] or [found])[0]
+        answers = []
+        while default.get("next_question"):
+            assert default["options"] not in answers, number
+            answers.append(default["options"])
+            default = checked(" ".join(answers))["depends_on"][0]
+        assert again["grade"] == default["grade"], number
         assert not again["depends_on"], number
     assert asked
 

@@ -88,8 +88,13 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
     ],
 )
 def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert run(["check", table(tmp_path, text)]) == 2
-    lines = re.findall(r"→ (\w+) +splitbrain (.*)", capsys.readouterr().out)
+    def answers(words: list[str]) -> list[tuple[str, str]]:
+        """The offered verdicts and commands. A further question gets its first answer."""
+        assert run(words) == 2
+        offered = re.findall(r"→ (\w+) +splitbrain (.*)", capsys.readouterr().out)
+        return [answers(shlex.split(line))[0] if said == "ambiguous" else (said, line) for said, line in offered]
+
+    lines = answers(["check", table(tmp_path, text)])
     for code, (grade, option) in enumerate((("valid", valid), ("invalid", invalid))):
         grades = ("valid", "inconclusive") if grade == "valid" else ("invalid",)  # A reading may leave only writes.
         [command] = [command for said, command in lines if said in grades and option in command]
@@ -298,3 +303,28 @@ def test_the_reading_of_steps_as_objects_can_be_given_back(tmp_path: Path, capsy
     (options,) = re.findall("Read as (.*): 2 records", printed)
     assert run(["check", str(path), *shlex.split(options)]) == 1
     assert capsys.readouterr().out == printed
+
+
+def test_a_suggested_command_answers_only_the_question_shown(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """The recorder omits `cas_applied: false`, and the value of the rejected cas is read."""
+    records = [
+        {"kind": "PUT", "input_val": "a"},
+        {"kind": "CAS", "input_val": "b", "expected_val": "a", "cas_applied": True},
+        {"kind": "CAS", "input_val": "c", "expected_val": "b"},
+        {"kind": "GET", "output_val": "c"},
+    ]
+    timed = ({"client": 1, "key": "x", **each, "start": 10 * n, "end": 10 * n + 5} for n, each in enumerate(records, 1))
+    (tmp_path / "h.jsonl").write_text("\n".join(map(json.dumps, timed)))
+
+    def check(options: str) -> dict:
+        run(["check", str(tmp_path / "h.jsonl"), "--json", *shlex.split(options)])
+        return json.loads(capsys.readouterr().out)
+
+    offered = {each["options"]: each for each in check("")["depends_on"] if each["options"]}
+    for options, promised in offered.items():
+        result = check(options)
+        assert (result["verdict"], bool(result["depends_on"])) == (promised["grade"], bool(promised["next_question"]))
+    assert offered["--fields swapped=cas_applied"]["next_question"]
+    assert "invalid" in {each["grade"] for each in check("--fields swapped=cas_applied")["depends_on"]}
