@@ -45,8 +45,8 @@ class Scene(Struct, frozen=True, kw_only=True, omit_defaults=True, repr_omit_def
             return. This replaces `leaves`, `by` and `restarts`, and is ignored with fewer than five servers.
         loses_quorum: Whether all servers but the leader are down for the failover time before a server leaves, as far
             as the fault model allows.
-        interrupts_writes: Whether the first server that writes to its disk twice in one handler is killed between the
-            writes.
+        interrupts_writes: Whether a server is killed between two disk writes of one handler, if it makes a sequence of
+            writes that has been rare so far.
         message_faults: The faults that affect random messages while consecutive steps name them: `duplicate`, `loss`,
             `delay`, `old-messages` (redelivery between servers) or `old-requests` (redelivery from clients).
     """

@@ -22,8 +22,6 @@ from .walk_requests import Errand, WalkRequests
 
 _SIDE_FAULT: Final = UNTIL_UNDONE - 1
 """The duration of other faults that the course ends itself. Only one fault per scene lasts `UNTIL_UNDONE`."""
-_ANY_SEQUENCE: Final = 1_000_000
-"""A `writes` trigger without a type fires in a write sequence that has occurred at most `n` times."""
 
 
 class NodeWalkCourse(WalkCourse):
@@ -193,7 +191,8 @@ class NodeWalkCourse(WalkCourse):
         return self._arm_kill(Trigger(moment="after_send", type=message_class, node=servers, n=nth, after=self._now))
 
     def _arm_kill_between_writes(self) -> int:
-        return self._arm_kill(Trigger(moment="writes", node=",".join(self._members), n=_ANY_SEQUENCE, after=self._now))
+        servers = ",".join(self._members)
+        return self._arm_kill(Trigger(moment="writes", node=servers, n=tuning.RARE_WRITES, after=self._now))
 
     def _arm_kill(self, trigger: Trigger) -> int:
         """The server is back at once, so the messages on their way still reach it."""

@@ -151,7 +151,7 @@ REPLY_CLASSES: Final = (0, 0, 0, 1, 2, 3)
 
 # Variations of a search of nodes and services (bench/aiming/scene_variations.py, workload_choice.py)
 
-SPLITS, QUORUM_LOSSES, INTERRUPTED_WRITES = (0, 0.5, 0.9), (0, 0, 0.3), (0, 0, 0, 0, 1)
+SPLITS, QUORUM_LOSSES, INTERRUPTED_WRITES = (0, 0.5, 0.9), (0, 0, 0.3), (0, 1)
 """The probabilities of these variations in a step. Each style picks one."""
 MESSAGE_FAULT_SHARES: Final = (0, 0.5, 0.5)
 """The probability of each message fault. Each run picks one."""
@@ -222,6 +222,8 @@ SPARE_CLIENTS: Final = 2
 """Stranded writes leave this many clients free for reads."""
 BEFORE_HIDING: Final = 15 * MILLISECOND
 """The time in which stranded writes reach an isolated server, and its last responses reach their clients."""
+RARE_WRITES: Final = 10
+"""Only this many occurrences of a write sequence are interrupted. Otherwise log appends would take all the kills."""
 RACE_PAUSE, REDELIVERY_INTERVAL = 1 / 3, 1 / 50
 """The pause before a race and the time between two redeliveries, relative to the system's failover time."""
 
