@@ -11,6 +11,7 @@ from splitbrain.checkers.advice.lints import lints
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Event, Invocation
 from splitbrain.histories.history import History
+from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.support.interrupts import PRESSES
 
@@ -47,6 +48,7 @@ class Timing:
     timeouts: Mapping[int, int] = field(default_factory=dict)
     undone_at: Mapping[int, int] = field(default_factory=dict)
     aimed_at: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
+    affected_messages: Sequence[AffectedMessage] = ()
 
     def lasted(self, effect: Effect, end: int) -> int:
         """The `lasts` that repeats a fault. If the fault was never over, it lasts until `end`."""
@@ -124,7 +126,14 @@ def play(
         chosen = scripted if prepared.plan.chooses_faults else of_staller and prepared.plan.faults + of_staller
         aimed_at = {unit.fault.unit: unit.nodes or unit.chosen for unit in summary.units}
         timing = Timing(
-            summary.due_at, requested, summary.first_final, chosen, summary.timeouts, summary.undone_at, aimed_at
+            summary.due_at,
+            requested,
+            summary.first_final,
+            chosen,
+            summary.timeouts,
+            summary.undone_at,
+            aimed_at,
+            seen.affected_messages,
         )
     return Driven(played, events.events, warnings, watch, timing)
 

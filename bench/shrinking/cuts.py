@@ -26,6 +26,7 @@ from ..driving.preparation import resolve
 from ..worlds.choice import kind_of_test
 from .clues import Clues, is_named_at_once, operations_of_requests, suspects
 from .excerpts import LEAD, early_excerpt, late_excerpt, requests_before_fault, with_plain_faults
+from .specific_messages import with_specific_messages
 from .steps import Proposals, T, earlier_end, fewer_by_chance, simpler_values, whole
 from .stretches import scenes_of, with_pause, with_short_waits, without
 
@@ -211,6 +212,23 @@ def rerolled_cores(clues: Clues) -> Iterator[Test]:
             padding = random.sample(others, min(size, most - len(core)))
             yield _with_only(clues, test, core.union(padding))
         yield replace(_with_only(clues, test, core), seed=seed)
+
+
+def cores_with_specific_messages(clues: Clues) -> Iterator[Test]:
+    """Tests with only the most suspect requests, in which random message faults hit the same messages as in the run."""
+    test, operations = _on_time(clues), operations_of_requests(clues.run, clues.run.test)
+    evidence, keys = next(suspects(clues)), {each.key for each in clues.evidence}
+    concurrent = {
+        place
+        for place, each in operations.items()
+        if each.key in keys and each.invoked <= clues.end and (each.completed or clues.end) >= clues.begin
+    }
+    for core in (evidence, evidence | concurrent):
+        if 0 < len(core) < len(test.requests):
+            kept = [each for place, each in operations.items() if place in core]
+            proposal = with_specific_messages(clues, _with_only(clues, test, core), kept)
+            if proposal is not None:
+                yield proposal
 
 
 def fewer_requests_of_check(clues: Clues) -> Proposals:

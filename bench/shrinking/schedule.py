@@ -26,6 +26,8 @@ Cut: TypeAlias = Callable[[Clues], Proposals]
 
 FEW_SEEDS, MANY_SEEDS = 4, 24
 """How many other seeds a test is tried with: at first, and if the failure needs luck."""
+SEEDS_OF_RACE: Final = 100
+"""The number of seeds for a test of a few requests that needs one order of its messages."""
 POLISH: Final = 15
 """The steps that only make a test easier to read may cost as much as so many repeats of the failed run."""
 WALK, REROLL, RESTART = 30, 15, 15
@@ -44,6 +46,7 @@ def schedule(seeds: int) -> list[Pass]:
         _cuts(cuts.fewer_requests_of_check, cuts.fewer_scenes),
         _cuts(cuts.plain_faults, cuts.fewer_faults),
         _cuts(cuts.shorter_run, cuts.fewer_requests_until_stuck),
+        _specific_messages,
         _restart_while_large,
     ]
     if not seeds:
@@ -89,6 +92,16 @@ def _smaller_walk(trials: Trials, seeds: int) -> None:
         for step in (plainer_scenes, fewer_walk_scenes):
             if trials.smallest.plan.walk:  # `Trials.first` may have turned it into fixed requests.
                 trials.take(partial(step, trials.smallest), min(FEW_SEEDS, seeds))
+
+
+def _specific_messages(trials: Trials) -> None:
+    """Keep the messages that were lost. Their delays still change, so the race needs some seeds."""
+    if not _is_large(trials):
+        return
+    cores = list(cuts.cores_with_specific_messages(clues_of(trials.smallest)))
+    with trials.separate_budget(REROLL):
+        if trials.first(cores, FEW_SEEDS) or trials.first(cores, SEEDS_OF_RACE):
+            _cuts(cuts.fewer_faults)(trials)
 
 
 def _reroll(trials: Trials) -> None:

@@ -298,7 +298,13 @@ def _with_threads(test: Test, others: Mapping[int, int]) -> Test:
     threads = [others.get(each.thread or 0, each.thread or 0) for each in test.requests]
     numbers = {thread: number for number, thread in enumerate(sorted(set(threads)))}
     requests = (changed(each, thread=numbers[thread]) for each, thread in zip(test.requests, threads, strict=True))
-    return replace(test, requests=tuple(requests), clients=len(numbers))
+    names = {f"c{each.thread or 0}": f"c{numbers[thread]}" for each, thread in zip(test.requests, threads, strict=True)}
+    schedule = tuple(_with_renamed_targets(fault, names) for fault in test.schedule)
+    return replace(test, requests=tuple(requests), schedule=schedule, clients=len(numbers))
+
+
+def _with_renamed_targets(fault: Fault, names: Mapping[str, str]) -> Fault:
+    return replace(fault, on=re.sub(r"[^\s,>]+", lambda found: names.get(found[0], found[0]), fault.on))
 
 
 def _with_room(test: Test, requests: Sequence[Request]) -> Test:

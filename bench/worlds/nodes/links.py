@@ -12,6 +12,7 @@ from operator import itemgetter
 from typing import Any
 
 from splitbrain.errors import ContractError
+from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.systems.codec import check_message, tag
 from splitbrain.systems.node import Message
@@ -56,9 +57,12 @@ class Link:
     counts what was done. On an `ordered` link nothing overtakes anything; `latest` is when its last message arrives.
     A `reliable` link keeps what others would drop while they are cut; `kept` is what each unit keeps back.
     `taps` are the units that must see each message as it is sent.
+    `affected` has the unit, class and send time of each message that a message fault has hit.
     """
 
-    __slots__ = ("cuts", "dst", "faulty", "kept", "keys", "latest", "ordered", "reliable", "rules", "src", "taps")
+    __slots__ = (
+        "affected", "cuts", "dst", "faulty", "kept", "keys", "latest", "ordered", "reliable", "rules", "src", "taps",
+    )  # fmt: skip
 
     def __init__(self, src: str, dst: str, *, ordered: bool = False, reliable: bool = False) -> None:
         self.src = src
@@ -69,6 +73,7 @@ class Link:
         self.latest = 0
         self.cuts: dict[int, Effect] = {}
         self.rules: dict[int, tuple[Fault, Effect]] = {}
+        self.affected: list[tuple[int, str, int]] = []
         self.taps: set[int] = set()
         self.faulty = False
         self.keys: dict[type[Message], list[int]] = {}
@@ -106,6 +111,9 @@ class Link:
             return []
         parcels = sorted(self.kept.pop(unit), key=place if self.ordered else itemgetter(0))
         return [parcel for parcel in parcels if not self._held(parcel) and not self._waits_for_earlier(parcel)]
+
+    def affected_messages(self) -> list[AffectedMessage]:
+        return [AffectedMessage(unit, self.src, self.dst, name, sent) for unit, name, sent in self.affected]
 
     def lose_unsent(self) -> None:
         """The sender's machine has lost power. The segments that waited there for the end of a cut are gone."""
@@ -160,6 +168,7 @@ class Link:
             if not follows and (fault.type not in ("", name) or chance(key, n, root, unit, 0) >= fault.rate):
                 continue
             effect.count += 1
+            self.affected.append((unit, name, parcel[3]))
             amount = chance(key, n, root, unit, 1)
             if fault.family == "messages.loss":
                 return "drop"

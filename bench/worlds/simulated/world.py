@@ -230,7 +230,16 @@ class Simulation(BaseWorld[LeverInjector]):
             unseeded=self._remarks.unseeded,
         )
         warnings, roles = (*self._remarks.warnings, *lost), role_spans(self._injector.role_changes, self.now)
-        record = WorldRecord(effects=self.effects, warnings=warnings, logs=self.logs, roles=roles, trace=trace)
+        links = (link for host in self._hosts.values() for link in host.links.values())
+        affected = [message for link in links for message in link.affected_messages()]
+        record = WorldRecord(
+            effects=self.effects,
+            warnings=warnings,
+            logs=self.logs,
+            roles=roles,
+            trace=trace,
+            affected_messages=affected,
+        )
         return record if self._assertions is None else self._assertions.added_to(record, self.now)
 
     @property

@@ -31,12 +31,12 @@ def test_both_loops_do_the_same(system: str, monkeypatch: pytest.MonkeyPatch) ->
 @pytest.mark.parametrize("system", ["raft", "snapshot"])  # the links of the second keep their order
 @pytest.mark.parametrize("faults", ["messages.hold,links.hold", "messages.loss,messages.delay,messages.duplicate"])
 def test_faults_do_the_same_to_messages_in_both(system: str, faults: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    def runs() -> list[tuple[str, tuple[Effect, ...]]]:
+    def runs() -> list[tuple[str, tuple[Effect, ...], object]]:
         tests = [Test(system=system, seed=seed, faults=faults, beyond_tolerance=True) for seed in range(3)]
-        return [(record.event_log, record.effects) for record in (run(test).record for test in tests)]
+        return [(one.record.event_log, one.record.effects, one.timing.affected_messages) for one in map(run, tests)]
 
     natively = runs()
-    assert any(effect.count for _, effects in natively for effect in effects)
+    assert any(effect.count for _, effects, _ in natively for effect in effects)
     monkeypatch.setattr(Loop, "_native", False)
     assert runs() == natively
 

@@ -8,7 +8,7 @@ namespace {
 // The names of attributes and methods, made once.
 struct Names {
 #define NAME(name) name { #name }
-    Name NAME(_send_along), NAME(taps);
+    Name NAME(_send_along), NAME(affected), NAME(taps);
     Name NAME(_answer), NAME(_armed), NAME(_copied), NAME(_cut), NAME(_delays), NAME(_expire), NAME(_failed),
         NAME(_faults), NAME(_fire), NAME(_flush), NAME(_heap), NAME(_held), NAME(_host), NAME(_hosts), NAME(_miss),
         NAME(_moments), NAME(_monitors), NAME(_part), NAME(_path), NAME(_pending), NAME(_pickle_nodes), NAME(_root),
@@ -197,6 +197,7 @@ private:
             if (!follows && is_true(type) && !equal(type, name)) continue;
             if (!follows && chance(0) >= real(get(fault, names->rate))) continue;
             count(item(rule, 1));
+            append(get(link, names->affected), tuple(unit, name, now_));
             const Ref family = get(fault, names->family);
             if (is(family, "messages.loss")) return Ref::to(names->drop);
             if (is(family, "messages.hold")) return keep(unit);

@@ -1,0 +1,70 @@
+"""Replaces faults that hit random messages with faults that hit specific ones.
+
+Whether a message is lost depends on how many were sent on its link before it. Removing an unrelated request therefore
+changes which messages are lost, and the failure disappears. A fault that names the link, class and time stays in place:
+
+    messages.loss on all, rate 0.2, for 1 s   →   messages.loss on c0 > s2,s3, type Put, rate 1, for 16 ms
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import count
+from statistics import median_low
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.affected_message import AffectedMessage
+from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import MILLISECOND
+
+from ..definition.test import Test
+from .clues import Clues
+from .steps import whole
+
+FAMILIES: Final = ("messages.loss", "messages.delay", "messages.duplicate")
+MOST_FAULTS: Final = 64
+"""A test with more specific faults would be harder to read and to shrink than the original."""
+
+
+def with_specific_messages(clues: Clues, test: Test, operations: Sequence[Operation]) -> Test | None:
+    """Limit the test's random message faults to the messages that they hit during these operations of the run.
+
+    Returns None if there are no such messages, or too many.
+    """
+    random_faults = [each for each in test.schedule if each.family in FAMILIES and 0 < each.rate < 1]
+    messages = [each for each in clues.run.timing.affected_messages if _may_belong_to(each, operations, clues)]
+    specific = [each for fault in random_faults for each in _specific_faults(fault, messages, clues)]
+    if not 0 < len(specific) <= MOST_FAULTS:
+        return None
+    units = count(1 + max(each.unit for each in test.schedule))
+    numbered = [replace(each, unit=next(units)) for each in specific]
+    others = [each for each in test.schedule if each not in random_faults]
+    return replace(test, schedule=whole((*others, *numbered)))
+
+
+def _may_belong_to(message: AffectedMessage, operations: Sequence[Operation], clues: Clues) -> bool:
+    """Whether it was sent during one of the operations, between servers or on a link of that operation's client."""
+    clients = {message.src, message.dst} & {f"c{thread}" for thread in range(clues.run.test.clients)}
+    running = (each for each in operations if each.invoked <= message.sent <= (each.completed or message.sent))
+    return any(clients <= {each.node} for each in running)
+
+
+def _specific_faults(fault: Fault, messages: Sequence[AffectedMessage], clues: Clues) -> Iterator[Fault]:
+    """One fault for each broadcast or single message that the random fault has hit."""
+    receivers: defaultdict[tuple[int, str, str], set[str]] = defaultdict(set)
+    for each in messages:
+        if each.unit == fault.unit:
+            receivers[each.sent, each.src, each.type].add(each.dst)
+    margin = _typical_duration(clues)  # Without the other requests, a message is sent slightly earlier or later.
+    for (sent, src, message_class), names in sorted(receivers.items()):
+        start = max(0, sent - clues.run.record.started_at - margin)
+        links = f"{src} > {','.join(sorted(names))}"
+        yield replace(fault, on=links, shape="", type=message_class, rate=1.0, at=start, lasts=2 * margin, until=None)
+
+
+def _typical_duration(clues: Clues) -> int:
+    successes = (each for each in clues.run.history.operations if each.outcome == "ok")
+    durations = [(each.completed or 0) - each.invoked for each in successes]
+    return max(MILLISECOND, median_low(durations or [0]))

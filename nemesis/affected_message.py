@@ -1,0 +1,13 @@
+"""A message that a fault has lost, delayed, duplicated or held. Shrinking uses these records."""
+
+from typing import NamedTuple
+
+
+class AffectedMessage(NamedTuple):
+    """A message of the class `type` that the message fault `unit` has hit. `sent` is in nanoseconds."""
+
+    unit: int
+    src: str
+    dst: str
+    type: str
+    sent: int
