@@ -103,6 +103,7 @@ class Overview:
     systems: Sequence[SystemCoverage]
     configurations: Sequence[Sequence[str]]
     origin: str
+    caveats: Sequence[str] = ()
 
     @property
     def fault_types(self) -> list[str]:

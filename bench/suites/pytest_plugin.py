@@ -5,12 +5,12 @@ Every run of pytest loads this module, so it imports only modules that are loade
 
 import argparse
 from collections import defaultdict
-from collections.abc import Generator
+from collections.abc import Generator, Iterable, Iterator
 from typing import Final
 
 import pytest
 
-from .seeds import NOTE, SEEDS, InterruptedFailureError, all_skipped, proved_nothing
+from .seeds import CAVEAT, NOTE, SEEDS, InterruptedFailureError, all_skipped, proved_nothing
 
 OVER: Final = "--splitbrain-time limit reached"
 UNITS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
@@ -72,6 +72,8 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         for line in report.capstdout.splitlines():
             if line.startswith(NOTE):
                 terminalreporter.write_line(f"{report.head_line}: {line.removeprefix(NOTE)}", yellow=True)
+    for line in _caveat_lines(terminalreporter.stats.get("passed", ())):
+        terminalreporter.write_line(line, yellow=True)
     skipped = sum(OVER in str(report.longrepr) for report in terminalreporter.stats.get("skipped", ()))
     if skipped:
         terminalreporter.write_line(f"splitbrain: {skipped} seeds were not tried: {OVER}", yellow=True)
@@ -143,6 +145,19 @@ class SkippedSeeds:
             if len(self._reasons[test]) == seeds and (tried := list(filter(None, self._reasons[test]))):
                 report.outcome, report.longrepr = "failed", all_skipped(len(tried), tried[-1])
         return (yield)
+
+
+def _caveat_lines(reports: Iterable[pytest.TestReport]) -> Iterator[str]:
+    """One line for each test function and caveat code, however many seeds have that caveat."""
+    groups: defaultdict[tuple[str, str], list[str]] = defaultdict(list)
+    for report in reports:
+        function = report.nodeid.partition("[")[0]
+        for line in report.capstdout.splitlines():
+            if line.startswith(CAVEAT):
+                code, _, text = line.removeprefix(CAVEAT).partition(": ")
+                groups[function, code].append(f"{report.head_line}: caveat: {text}")
+    for lines in groups.values():
+        yield lines[0] if len(lines) == 1 else f"{lines[0]} (in {len(lines)} runs of this test)"
 
 
 def _seeds_by_test(session: pytest.Session) -> list[list[str]]:

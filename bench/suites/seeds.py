@@ -16,6 +16,8 @@ EMPTY: Final = ("vacuous", "inert")
 """The grades of runs that prove nothing."""
 NOTE: Final = "Splitbrain note: "
 """The start of a line that `verify` prints about a test that passes. The plug-in shows it although it was captured."""
+CAVEAT: Final = "Splitbrain caveat "
+"""The same for a caveat, followed by `CODE: TEXT`. The plug-in shows each code once per test function."""
 
 
 class InterruptedFailureError(AssertionError):

@@ -34,7 +34,7 @@ from ..second_failures import may_lack_requests, second_failure_lines
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
 from ..worlds.choice import kind_of_test
-from .seeds import EMPTY, NOTE, InterruptedFailureError, inconclusive
+from .seeds import CAVEAT, EMPTY, NOTE, InterruptedFailureError, inconclusive
 from .variants import at_present_sites, lost_sites, variants
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
@@ -81,7 +81,7 @@ def verify(
     if _passes(result):
         _note_excuses(result)
         for caveat in record.caveats:
-            _note(f"caveat [{caveat.code}]: {caveat.text}")
+            sys.stdout.write(f"{CAVEAT}{caveat.code}: {printable(caveat.text)}\n")
         if record.grade == "unknown":
             _note(f"the explicit requests were inconclusive: {record.sentence}")
         return _discarded(result)

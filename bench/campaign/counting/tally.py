@@ -162,7 +162,7 @@ class Tally:
         self.caveats.add(row)
         for text in row.ignored:
             self.excuses.setdefault((row.system, alike(text)), (row.seed, text))
-        if row.passed and len(row.run_warnings) > len(row.ignored):
+        if row.passed and row.other_warnings:
             runs, example = self.warned.get(row.system, (0, row))
             self.warned[row.system] = runs + 1, min(example, row, key=lambda each: each.number)
         return None if row.passed else self._add_symptom(row, is_test=True)

@@ -148,6 +148,12 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
         return self.grade == "valid"
 
     @property
+    def other_warnings(self) -> list[str]:
+        """The run's warnings that are not shown as an ignored failure or as a caveat."""
+        shown = {*self.ignored, *(caveat.text for caveat in self.caveats)}
+        return [text for text in self.run_warnings if text not in shown]
+
+    @property
     def is_doubted(self) -> bool:
         """Whether it has seen a failure that may be no bug. Even one such run keeps a campaign from passing."""
         return "risky-move" in self.doubts or "unclear-response" in self.doubts

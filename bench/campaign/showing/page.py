@@ -70,6 +70,7 @@ def overview(
         systems=systems,
         configurations=table(tally),
         origin=origin,
+        caveats=tally.caveat_sentences,
     )
 
 

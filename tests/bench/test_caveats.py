@@ -1,0 +1,49 @@
+"""The caveat of a pass appears in every output, not only in that of a single run."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from splitbrain.bench.cli.main import run as command
+
+TEST = ["exactly_once", "--faults", "faults.json", "--operations", "40"]
+TEXT = "fault 1 (kill) never fired"
+
+
+@pytest.fixture(autouse=True)
+def schedule(tmp_path, monkeypatch, brief):
+    monkeypatch.chdir(tmp_path)
+    delay = {"family": "messages.delay", "on": "all", "at": "1ms", "lasts": "10s", "rate": 1, "delay": "5ms"}
+    Path("faults.json").write_text(json.dumps([delay, {"family": "kill", "on": "s1", "at": "1h", "lasts": "1s"}]))
+
+
+@pytest.mark.parametrize(
+    "words", [["run"], ["run", "--seeds", "2", "-j", "1"], ["campaign", "--seeds", "2", "-j", "1"]]
+)
+def test_the_terminal_and_json_show_it_once(words, capsys):
+    assert command([*words, *TEST, "--seed", "1"]) == 0
+    assert capsys.readouterr().out.count(TEXT) == 1
+    assert command([*words, *TEST, "--seed", "1", "--json"]) == 0
+    (caveat,) = json.loads(capsys.readouterr().out)["caveats"]
+    assert (caveat["code"], caveat.get("count")) == ("fault-never-fired", 2 if "--seeds" in words else None)
+
+
+def test_the_files_of_a_campaign_show_it():
+    assert command(["campaign", *TEST, "--seeds", "2", "-j", "1", "--junit", "out.xml", "--markdown", "out.md"]) == 0
+    (results,) = {path.resolve() for path in Path("runs").rglob("results.jsonl")}
+    for path in (Path("out.xml"), Path("out.md"), results.with_name("index.html")):
+        assert TEXT in path.read_text(encoding="utf-8"), path
+
+
+@pytest.mark.slow
+def test_pytest_shows_it_once_per_test():
+    Path("test_it.py").write_text(
+        "import splitbrain\n@splitbrain.seeds(3)\ndef test_it(seed):\n"
+        "    splitbrain.verify('exactly_once', faults='faults.json', operations=40, seed=seed)\n"
+    )
+    output = subprocess.run([sys.executable, "-m", "pytest"], capture_output=True, text=True, check=True).stdout
+    assert output.count(TEXT) == 1
+    assert "in 3 runs of this test" in output
