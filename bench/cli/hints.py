@@ -1,12 +1,13 @@
 """Suggests the right command or option for a typo, or for a name from Jepsen, Maelstrom, pytest or Hypothesis."""
 
 import os
-import shlex
 from collections.abc import Callable, Collection, Iterable, Mapping
 from difflib import get_close_matches
 from typing import Final
 
 import click
+
+from splitbrain.support import shell
 
 from .former_names import RENAMED
 
@@ -123,11 +124,11 @@ def command_hint(name: str, commands: Collection[str]) -> str:
     from ..definition.catalogue import bundled  # It is slow to load.
 
     if bundled(name) or name.endswith((".py", ".yaml", ".yml")):
-        meant = f"run {shlex.quote(name)}"
+        meant = f"run {shell.quote(name)}"
     elif name.endswith(".toml"):
-        meant = f"campaign {shlex.quote(name)}"
+        meant = f"campaign {shell.quote(name)}"
     elif os.path.isfile(name):
-        meant = f"check {shlex.quote(name)}"
+        meant = f"check {shell.quote(name)}"
     else:
         meant = closest(name, commands, COMMANDS)
     return f"Did you mean `splitbrain {meant}`?" if meant else f"Commands: {', '.join(commands)}."

@@ -1,7 +1,6 @@
 """`splitbrain lab`"""
 
 import os
-import shlex
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -13,7 +12,7 @@ import click
 from splitbrain.errors import UsageError
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import clipped, counted, encodable
-from splitbrain.support import output_file
+from splitbrain.support import output_file, shell
 from splitbrain.support.interrupts import PRESSES
 
 from ..definition.test import Test
@@ -57,7 +56,7 @@ def start(lab: str, folder: Path) -> None:
     found = catalogue.from_folder(Path(lab)) if name not in LABS and os.path.isdir(lab) else catalogue.bundled(name)
     names = handouts.start(found, folder)
     show([Line(f"Wrote {', '.join(names)} to {folder}. Read the handout, complete solution.py, and run:")])
-    show([Line(f"  splitbrain lab check {shlex.join([str(folder), *['--lab', lab] * found.own])}", "command")])
+    show([Line(f"  splitbrain lab check {shell.join([str(folder), *['--lab', lab] * found.own])}", "command")])
 
 
 @command.command()

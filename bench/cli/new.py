@@ -1,6 +1,5 @@
 """`splitbrain new`"""
 
-import shlex
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
@@ -10,7 +9,7 @@ import click
 
 from splitbrain.errors import UsageError
 from splitbrain.reports.words import printable
-from splitbrain.support import output_file
+from splitbrain.support import output_file, shell
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates"
 PYTEST: Final = "pytest"
@@ -101,7 +100,7 @@ def command(directory: Path, kind: str) -> int:
     click.echo("\nNext:")
     first, *others = KINDS[kind].commands
     if directory.resolve() != Path.cwd():
-        first = f"cd {shlex.quote(str(directory))} && {first}"
+        first = f"cd {shell.quote(str(directory))} && {first}"
     if others[-1] == PYTEST and find_spec(PYTEST) is None:
         others[-1] = f"pip install {PYTEST} && {PYTEST}"
     for line in (first, *others):

@@ -1,6 +1,5 @@
 """Counts and shows the runs of `splitbrain run --seeds`, in the order of their seeds."""
 
-import shlex
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,6 +14,7 @@ from splitbrain.reports.effort import Effort
 from splitbrain.reports.failure import UNWEIGHED
 from splitbrain.reports.names import verdict_label
 from splitbrain.reports.summary import TONES, Line
+from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 
 from ..campaign.counting.inconclusive import ONE_IN, objection_to
@@ -110,7 +110,7 @@ class Series:
             show([*totals(self.tally, verbose=True), Line(counted(self.tally), "strong")])
             return
         unlisted = sum(max(0, count - LISTED[failed]) for failed, count in self._unpassed.items())
-        elsewhere = "" if self.runs == Path("runs") else f" --runs-dir {shlex.quote(str(self.runs))}"
+        elsewhere = "" if self.runs == Path("runs") else f" --runs-dir {shell.quote(str(self.runs))}"
         if unlisted:
             advice = f"see `splitbrain list runs{elsewhere}`, or run with -v"
             self._print([Line(f"… and {unlisted:,} more: {advice}", "dim")])

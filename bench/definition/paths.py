@@ -15,14 +15,14 @@ def staged_path(staging: "Path", destination: str) -> str:
 
 
 def shown_path(path: "Path") -> str:
-    """The path, relative to where the user is if it is below."""
+    """The path, relative to where the user is if it is below. It has forward slashes, which need no quoting."""
     for marker in (_STAGED_RELATIVE, _STAGED_ABSOLUTE):
         if destination := os.fspath(path).partition(marker)[2]:
             return destination
     try:
-        return os.fspath(path.resolve().relative_to(os.getcwd()))
+        return path.resolve().relative_to(os.getcwd()).as_posix()
     except (ValueError, OSError):
-        return os.fspath(path)
+        return path.as_posix()
 
 
 def path_from(folder: str, path: str) -> str:

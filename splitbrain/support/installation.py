@@ -1,14 +1,15 @@
 """The command that adds a package to the environment in which Splitbrain is installed."""
 
 import os
-import shlex
 import sys
+
+from . import shell
 
 
 def install_command(requirement: str) -> str:
     """A plain `pip install` does not reach the private environments of `uv tool` and pipx."""
     if os.path.isfile(os.path.join(sys.prefix, "uv-receipt.toml")):
-        return shlex.join(["uv", "pip", "install", "--python", sys.executable, requirement])
+        return shell.join(["uv", "pip", "install", "--python", sys.executable, requirement])
     if os.path.isfile(os.path.join(sys.prefix, "pipx_metadata.json")):
-        return shlex.join(["pipx", "runpip", os.path.basename(sys.prefix), "install", requirement])
-    return shlex.join(["pip", "install", requirement])
+        return shell.join(["pipx", "runpip", os.path.basename(sys.prefix), "install", requirement])
+    return shell.join(["pip", "install", requirement])

@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from seed_search import passing
 
+from splitbrain.support import shell
+
 HELPER = Path(__file__).parents[1] / "helpers" / "elsewhere.py"
 SERVICE = "from splitbrain import service\nsystem = service('mine', print, object)\n"
 
@@ -22,6 +24,21 @@ def elsewhere(folder: Path, *commands: str) -> tuple[list[int], str]:
         return [each.returncode for each in runs], "".join(each.stdout for each in runs)
     text = subprocess.run([sys.executable, str(HELPER), *commands], **options).stdout
     return [int(line.removeprefix("exit ")) for line in text.splitlines() if line.startswith("exit ")], text
+
+
+@pytest.mark.parametrize(("platform", "line"), [("linux", "replay 'my runs/a'"), ("win32", 'replay "my runs/a"')])
+def test_commands_are_quoted_for_the_shell(platform: str, line: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "platform", platform)
+        assert shell.join(["replay", "my runs/a"]) == line
+
+
+@pytest.mark.slow
+def test_arrows_are_readable_in_a_windows_encoding(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
+    output = subprocess.check_output([sys.executable, "-m", "splitbrain", "demo"], cwd=tmp_path)
+    assert b" -> " in output
+    assert rb"\u2" not in output
 
 
 @pytest.mark.slow

@@ -9,7 +9,7 @@ import shutil
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from os import F_OK, access, close, fstat, ftruncate, open, pread  # these, not what answers to simulated services
+from os import F_OK, access, close, fstat, ftruncate, open  # these, not what answers to simulated services
 from os import O_RDWR as READ_AND_WRITE
 from pathlib import Path
 from typing import Final
@@ -17,6 +17,9 @@ from urllib.parse import quote
 from zlib import crc32
 
 import msgspec
+
+with suppress(ImportError):  # Windows lacks it, and runs no programs that write assertion files.
+    from os import pread
 
 VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
 
