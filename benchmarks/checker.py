@@ -2,6 +2,8 @@
 
     python benchmarks/checker.py                      # all of it: half an hour
     python benchmarks/checker.py --quick              # a minute
+    python benchmarks/checker.py --only formats       # JSON and CSV of other recorders, against the format `paired`
+    python benchmarks/checker.py --only stale-replica # five values, with timeouts and a bug
     python benchmarks/checker.py --only ordinary --peer './porcupine {file}'
     python benchmarks/checker.py --only five --peer 'java -jar checker.jar {file}' --peer-format jepsen
 
@@ -20,7 +22,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import click
-from checking import ordinary, peers, table
+from checking import formats, ordinary, peers, stale_replica, table
 from checking.measure import OURS, RIVAL, Cell, Limits, Peer, measure, measure_command, measure_peer, prepare
 from checking.plot import plot
 from checking.rows import SERIES, Row, Series
@@ -55,11 +57,18 @@ def main(
     missed = False
     with TemporaryDirectory() as folder:
         bars = [bar for bar in ordinary.BARS if only in f"ordinary {bar.title}"]
-        if bars:
-            click.echo(ordinary.HEADING)
-        for line, is_missed in ordinary.compared(bars, other, Path(folder), limits):
-            click.echo(line)
-            missed |= is_missed and not quick
+        chosen = [each for each in formats.FORMATS if only in f"formats {each.title}"]
+        tables = (
+            (bool(bars), ordinary.HEADING, ordinary.compared(bars, other, Path(folder), limits)),
+            (bool(chosen), formats.HEADING, formats.compared(chosen, Path(folder), limits)),
+            (only in "stale-replica", stale_replica.HEADING, stale_replica.measured(Path(folder), limits)),
+        )
+        for is_wanted, heading, lines in tables:
+            if is_wanted:
+                click.echo(heading)
+                for line, is_missed in lines:
+                    click.echo(line)
+                    missed |= is_missed and not quick
         for series in SERIES:
             if only in series.name:
                 run(series, limits, quick, other, Path(folder), results)

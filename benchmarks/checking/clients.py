@@ -30,10 +30,12 @@ class Load:
 def write(load: Load, seed: int, path: Path) -> None:
     """Write the history of this seed."""
     with path.open("wb") as file:
-        file.writelines(msgspec.json.encode(record) + b"\n" for record in _records(load, Random(seed)))
+        file.writelines(msgspec.json.encode(record) + b"\n" for record in records(load, Random(seed)))
 
 
-def _records(load: Load, random: Random) -> Iterator[dict[str, Any]]:
+def records(load: Load, random: Random) -> Iterator[dict[str, Any]]:
+    """The operations in the order in which they took effect."""
+
     def planned(client: int, free: int) -> tuple[int, int, int, int]:
         call = free + 1 + int(random.expovariate(1 / 100_000))
         latency = 100_000 + int(random.expovariate(1 / 900_000))
