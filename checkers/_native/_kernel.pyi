@@ -28,6 +28,23 @@ def search_register(
     stop: bytearray,
     /,
 ) -> Answer: ...
+def sweep(
+    kind: Numbers,
+    a: Numbers,
+    b: Numbers,
+    call: Numbers,
+    return_: Numbers,
+    values: int,
+    initial: int,
+    counters: Numbers,
+    is_relaxed: bool,
+    width: int,
+    configurations: int,
+    seconds: float,
+    bytes_: int,
+    stop: bytearray,
+    /,
+) -> tuple[int, int, int, int, bytes]: ...
 def search_table(
     code: Numbers,
     call: Numbers,

@@ -2,6 +2,7 @@
 #include "python.hpp"
 
 #include "cells.hpp"
+#include "frontier.hpp"
 #include "keys.hpp"
 #include "rank.hpp"
 #include "reference.hpp"
@@ -132,6 +133,32 @@ PyObject* search_register(PyObject*, PyObject* arguments) {
         });
         if (reason != Reason::none) answer.reason = reason;
         return result_of(answer);
+    });
+}
+
+PyObject* sweep(PyObject*, PyObject* arguments) {
+    RegisterArguments from{};
+    PyObject* counter_column;
+    int is_relaxed;
+    unsigned long long width, max_configurations;
+    Budget budget;
+    if (!PyArg_ParseTuple(arguments, "OOOOOiiOpKKdKO", &from.kind, &from.a, &from.b, &from.call, &from.ret, &from.values,
+                          &from.initial, &counter_column, &is_relaxed, &width, &max_configurations, &budget.seconds,
+                          &budget.bytes, &budget.stop))
+        return nullptr;
+    return guarded([&] {
+        const RegisterBuffers buffers(from);
+        Buffer counter_buffer;
+        const uint64_t* counters = counter_buffer.get<uint64_t>(counter_column, buffers.size());
+        Sweep result;
+        const Reason reason = limited(budget, [&](Meter& meter, WithoutGil&) {
+            const Register given = buffers.checked(meter);
+            const Events events = events_of(given.times, meter);
+            const Layout layout(RegisterModel(given, events, meter), given.times, events, symmetry, meter);
+            Frontier(given, counters, events, layout, is_relaxed, width, meter, result).run(max_configurations);
+        });
+        return Py_BuildValue("iKiiN", static_cast<int>(reason), static_cast<unsigned long long>(result.configurations),
+                             result.stuck_at, int{result.is_exact}, bytes_of(result.updates));
     });
 }
 
@@ -426,6 +453,7 @@ PyMethodDef methods[] = {
     {"verify_cells", verify_cells, METH_VARARGS, "Whether an order of operations with programs is a linearization."},
     {"reference_search", reference_search, METH_VARARGS, "Whether a few operations with programs have a linearization."},
     {"registers", registers, METH_VARARGS, "The registers in a history, one for each key."},
+    {"sweep", sweep, METH_VARARGS, "Run a breadth-first search of bounded width on a register."},
     {"search_register", search_register, METH_VARARGS, "Search for a linearization of operations on a register."},
     {"search_table", search_table, METH_VARARGS, "Search for a linearization, with a function that gives the steps."},
     {"search_cells", search_cells, METH_VARARGS, "Search for a linearization, with a program for each operation."},

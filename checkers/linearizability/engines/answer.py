@@ -56,3 +56,16 @@ class SearchResult(Struct, frozen=True):
     since: int | None = None
     states: tuple[int, ...] = ()
     configurations: int = 0
+
+
+class Sweep(Struct, frozen=True):
+    """The result of one search of bounded width (python/frontier.py). With a `reason`, it reached a limit."""
+
+    reason: Reason
+    configurations: int
+    stuck_at: int | None = None
+    """The operation at whose return no configuration was left."""
+    is_exact: bool = False
+    """Whether no configuration was dropped or merged."""
+    updates: Sequence[tuple[int, int]] = ()
+    """The event position and the operation of each applied update. A timed-out one stands for its class."""

@@ -18,7 +18,7 @@ from splitbrain.histories.operation import Operation
 from splitbrain.support import native
 
 from ...models.model import Model
-from .answer import ALL_RULES, PATIENCE, Rule, SearchResult, Way
+from .answer import ALL_RULES, PATIENCE, Rule, SearchResult, Sweep, Way
 from .cells import CellColumns, cell_columns
 from .columns import NEVER, RegisterColumns, TableColumns, Times, register_columns, table_columns
 from .meter import NO_LIMITS, Limits, Meter, Reason, SpentError
@@ -132,6 +132,19 @@ def search(
         states=tuple(_numbers("i", states)),
         configurations=configurations,
     )
+
+
+def sweep(columns: RegisterColumns, counters: "array[int]", width: int, limits: Limits, *, is_relaxed: bool) -> Sweep:
+    """Run a breadth-first search of bounded width (frontier.py)."""
+    if not NATIVE:
+        from .python import frontier
+
+        return frontier.sweep(columns, counters, width, limits, is_relaxed=is_relaxed)
+    options = is_relaxed, width, _UNLIMITED if limits.configurations is None else limits.configurations
+    reason, work, stuck_at, is_exact, trail = _kernel.sweep(*_row(columns), counters, *options, *_limits(limits))
+    numbers = _numbers("i", trail)
+    updates = [*zip(numbers[::2], numbers[1::2], strict=True)][::-1]
+    return Sweep(Reason(reason), work, None if stuck_at < 0 else stuck_at, bool(is_exact), updates)
 
 
 def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[RegisterColumns, Sequence[int]]:

@@ -10,7 +10,7 @@ from ...models.model import Model
 from ...verdict import Validity
 from . import kernel
 from .answer import SearchResult
-from .columns import RegisterColumns, TableColumns, TooManyStatesError
+from .columns import NEVER, RegisterColumns, TableColumns, TooManyStatesError
 from .engine import EngineResult, InapplicableError, Problem, limit_reached
 from .meter import Limits, SpentError
 
@@ -66,7 +66,11 @@ def _search_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchRe
         smaller, numbers = kernel.tightened(columns, limits)
     except SpentError as spent:
         return SearchResult(None, reason=spent.args[0]), range(len(columns.kind))
-    return kernel.search(smaller, limits), numbers
+    if NEVER not in smaller.times.return_:
+        return kernel.search(smaller, limits), numbers
+    from . import timeouts
+
+    return timeouts.search(smaller, limits), numbers
 
 
 def _result_of(answer: SearchResult, rows: Sequence[Operation], limits: Limits) -> EngineResult:

@@ -6,9 +6,9 @@ from typing import Final
 from splitbrain.histories.operation import Operation
 
 from ...models.model import Model
-from ..engines import kernel
+from ..engines import kernel, timeouts
 from ..engines.answer import ALL_RULES, Rule
-from ..engines.columns import TooManyStatesError
+from ..engines.columns import RegisterColumns, TooManyStatesError
 from ..engines.meter import Limits, SpentError
 
 CONFIGURATIONS: Final = 50_000
@@ -32,4 +32,8 @@ def culprit_of(model: Model, operations: Sequence[Operation], limits: Limits) ->
 def culprit_at(columns: kernel.AnyColumns, limits: Limits) -> int | None:
     """The number of that operation in the columns. Raises TooManyStatesError and SpentError."""
     answer = kernel.search(columns, limits, ALL_RULES & ~Rule.LIVE)
+    if answer.valid is None and isinstance(columns, RegisterColumns):
+        refuted_at = timeouts.refuted_at(columns, limits)
+        if refuted_at is not None:
+            return refuted_at
     return None if answer.valid else answer.operation
