@@ -10,6 +10,8 @@ from ._native import NATIVE as NATIVE
 if NATIVE:
     from ._native import _reader
 
+LESS, EQUAL, GREATER = range(3)
+
 
 def distinct(column: "array[int]") -> Set[int]:
     """The numbers in a column of type `i`, none of which is negative."""
@@ -59,12 +61,30 @@ def rows_with(column: "array[int]", numbers: Set[int]) -> "array[int]":
 
 
 def picked(column: "array[int]", rows: "array[int]") -> "array[int]":
-    """These rows of a column of type `i` or `B`. Raises IndexError for a row that it does not have."""
+    """These rows of a column of type `i`, `q` or `B`. Raises IndexError for a row that it does not have."""
     if not NATIVE:
         return array(column.typecode, map(column.__getitem__, rows))
     found = array(column.typecode, [0]) * len(rows)
     _reader.pick(column, rows, found)
     return found
+
+
+def scatter(column: "array[int]", rows: "array[int]", cells: "array[int] | int") -> None:
+    """Set these rows of a column to the cells, or all to one number. This is the reverse of `picked`."""
+    if isinstance(cells, int):
+        cells = array(column.typecode, [cells]) * len(rows)
+    if NATIVE:
+        _reader.scatter(column, rows, cells)
+        return
+    for row, cell in zip(rows, cells, strict=True):
+        column[row] = cell
+
+
+def compared(left: "array[int]", right: "array[int]") -> "array[int]":
+    """LESS, EQUAL or GREATER for each row of two columns of one type."""
+    if NATIVE:
+        return array("B", _reader.compare(left, right))
+    return array("B", [(x >= y) + (x > y) for x, y in zip(left, right, strict=True)])
 
 
 def among(rows: "array[int]", column: "array[int]", numbers: Set[int]) -> "array[int]":

@@ -2,15 +2,20 @@
 
 import os
 from functools import partial
+from typing import Final
 
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.support.garbage_collection import without_collector
 
 from . import etcd_report, files
-from .formats.detect import detect, records_in
+from ._native import NATIVE
+from .formats.detect import detect, plain_history, records_in
 from .history import History
 from .jepsen_store import store_of
 from .reading import NO_OPTIONS, Options
+
+MIN_SAMPLED_BYTES: Final = 500_000
+"""For a smaller file, sampling saves no time."""
 
 
 def read(name: str, data: bytes, format: str | None, options: Options, more: Options = NO_OPTIONS) -> History:
@@ -52,7 +57,10 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
     from .formats.application.apply import apply  # slow to load
     from .formats.inference.infer import infer
 
-    records = records_in(name, data, format, options)
+    plain = plain_history(data, format, options)
+    if plain is None and (sampled := _read_by_sample(name, data, format, options)):
+        return sampled.with_reader(partial(read, name, data, format, options))
+    records = plain or records_in(name, data, format, options, native=False)
     if isinstance(records, History) and not options and store_of(name, None).workload:
         return records  # Maelstrom records what a node answered, so "4" is not 4 and no text is a word
     reading = infer(records, options)
@@ -63,3 +71,11 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
     if reading.format == "etcd":
         reading = etcd_report.with_watches(reading, files.watches(name), options)
     return apply(reading, records).with_reader(partial(read, name, data, format, options))
+
+
+def _read_by_sample(name: str, data: bytes, format: str, options: Options) -> History | None:
+    if not NATIVE or len(data) < MIN_SAMPLED_BYTES or format not in ("records", "paired", "events", "elle"):
+        return None
+    from .formats.sampled.reader import try_reading
+
+    return try_reading(name, data, format, options)

@@ -10,6 +10,8 @@
 #include "jepsen.hpp"
 #include "ours.hpp"
 #include "passes.hpp"
+#include "records.hpp"
+#include "scanned.hpp"
 
 namespace {
 
@@ -171,6 +173,12 @@ auto with_column(PyObject* given, Body body) {
     throw PythonError{};
 }
 
+// The same for a column that may also be of type `q`.
+template <class Body>
+auto with_any_column(PyObject* given, Body body) {
+    return Column<uint8_t>(given).width() == 8 ? body(Column<int64_t>(given)) : with_column(given, body);
+}
+
 PyObject* first_overlap_in(PyObject*, PyObject* arguments) {
     PyObject *processes, *calls, *returns;
     if (!PyArg_ParseTuple(arguments, "OOO", &processes, &calls, &returns)) return nullptr;
@@ -221,7 +229,7 @@ PyObject* pick_in(PyObject*, PyObject* arguments) {
     if (!PyArg_ParseTuple(arguments, "OOO", &given, &numbers, &target)) return nullptr;
     return guarded([&] {
         const Column<int32_t> rows(numbers);
-        return with_column(given, [&](const auto& column) {
+        return with_any_column(given, [&](const auto& column) {
             const std::decay_t<decltype(column)> picked(target, PyBUF_WRITABLE);
             pick(column.data(), column.size(), rows.data(), rows_of(rows, picked), picked.data());
             return Py_BuildValue("");
@@ -240,7 +248,153 @@ PyObject* grouped_in(PyObject*, PyObject* arguments) {
     });
 }
 
+PyObject* scatter_in(PyObject*, PyObject* arguments) {
+    PyObject *target, *numbers, *given;
+    if (!PyArg_ParseTuple(arguments, "OOO", &target, &numbers, &given)) return nullptr;
+    return guarded([&] {
+        const Column<int32_t> rows(numbers);
+        return with_any_column(given, [&](const auto& cells) {
+            const std::decay_t<decltype(cells)> column(target, PyBUF_WRITABLE);
+            scatter(cells.data(), rows.data(), rows_of(rows, cells), column.data(), column.size());
+            return Py_BuildValue("");
+        });
+    });
+}
+
+PyObject* compare_in(PyObject*, PyObject* arguments) {
+    PyObject *first, *second;
+    if (!PyArg_ParseTuple(arguments, "OO", &first, &second)) return nullptr;
+    return guarded([&] {
+        return with_any_column(first, [&](const auto& left) {
+            const std::decay_t<decltype(left)> right(second);
+            std::vector<uint8_t> results(rows_of(left, right));
+            const auto compare = [](auto x, auto y) { return static_cast<uint8_t>((x >= y) + (x > y)); };
+            std::transform(left.data(), left.data() + left.size(), right.data(), results.begin(), compare);
+            return bytes_of(results);
+        });
+    });
+}
+
+// Like `guarded`, and returns None if the file is not plain.
+template <class Body>
+PyObject* if_plain(Body body) {
+    try {
+        return guarded(body);
+    } catch (const NotPlain&) {
+        return Py_BuildValue("");
+    }
+}
+
+// The first rows with the least and with the greatest positive time; 0 if there is none.
+std::pair<Py_ssize_t, Py_ssize_t> extreme_rows(const std::vector<int64_t>& times) {
+    const auto is_earlier = [](int64_t x, int64_t y) { return x > 0 && (y <= 0 || x < y); };
+    return {std::min_element(times.begin(), times.end(), is_earlier) - times.begin(),
+            std::max_element(times.begin(), times.end()) - times.begin()};
+}
+
+PyObject* result_of(RecordColumns& columns, Text data, bool is_json) {
+    const size_t cells = RecordColumns::null + columns.texts.size();
+    std::vector<int64_t> spans(2 * cells);
+    std::vector<CellType> types(cells);
+    for (size_t cell = RecordColumns::null + 1; cell < cells; ++cell) {
+        const Text text = columns.texts[cell - RecordColumns::null];
+        spans[2 * cell] = text.data() - data.data();
+        spans[2 * cell + 1] = static_cast<int64_t>(text.size());
+        types[cell] = type_of(text, is_json);
+    }
+    columns.texts = {};
+    PyObject* fields = listed([&](PyObject* list) {
+        for (auto& field : columns.fields) {
+            const auto [earliest, latest] = extreme_rows(field.times);
+            append(list, Py_BuildValue("(y#NN(nn))", field.path.data(), static_cast<Py_ssize_t>(field.path.size()),
+                                       taken(field.cells), taken(field.times), earliest, latest));
+        }
+    });
+    return Py_BuildValue("NNNNN", fields, taken(columns.offsets), taken(columns.lines), taken(spans), taken(types));
+}
+
+PyObject* scan_records(PyObject*, PyObject* arguments) {
+    const char *bytes, *delimiter;
+    Py_ssize_t size, max_records;
+    PyObject* units;
+    if (!PyArg_ParseTuple(arguments, "y#sO!n", &bytes, &size, &delimiter, &PyDict_Type, &units, &max_records)) return nullptr;
+    return if_plain([&] {
+        RecordColumns columns;
+        columns.max_records = static_cast<size_t>(max_records);
+        PyObject *path, *unit;
+        for (Py_ssize_t at = 0; PyDict_Next(units, &at, &path, &unit);) {
+            const char* name = PyUnicode_AsUTF8AndSize(path, nullptr);
+            if (name) columns.units[name] = PyLong_AsLongLong(unit);
+            if (PyErr_Occurred()) throw PythonError{};
+        }
+        const Text data(bytes, static_cast<size_t>(size));
+        without_gil([&](const auto& pause) {
+            *delimiter ? CsvScanner(data, *delimiter, columns).scan(pause) : JsonScanner(data, columns).scan(pause);
+        });
+        return result_of(columns, data, !*delimiter);
+    });
+}
+
+PyObject* cells_as_json(PyObject*, PyObject* arguments) {
+    const char* bytes;
+    Py_ssize_t size;
+    PyObject* given[3];
+    int is_json;
+    if (!PyArg_ParseTuple(arguments, "y#OOOp", &bytes, &size, &given[0], &given[1], &given[2], &is_json)) return nullptr;
+    return guarded([&] {
+        const Column<std::array<uint64_t, 2>> spans(given[0]);
+        const Column<CellType> types(given[1]);
+        const Column<uint32_t> cells(given[2]);
+        const size_t count = rows_of(spans, types);
+        std::string json = "[";
+        for (size_t i = 0; i < cells.size(); ++i) {
+            const size_t cell = cells.data()[i];
+            if (cell >= count) throw std::out_of_range("no such cell");
+            const auto [offset, length] = spans.data()[cell];
+            if (i) json += ',';
+            const Text text = length ? Text(bytes, static_cast<size_t>(size)).substr(offset, length) : "null";
+            append_json(json, text, types.data()[cell], is_json);
+        }
+        json += ']';
+        return PyBytes_FromStringAndSize(json.data(), static_cast<Py_ssize_t>(json.size()));
+    });
+}
+
+PyObject* pair_events(PyObject*, PyObject* arguments) {
+    PyObject* given[3];
+    if (!PyArg_ParseTuple(arguments, "OOO", &given[0], &given[1], &given[2])) return nullptr;
+    return if_plain([&] {
+        const Column<int32_t> owners(given[0]);
+        const Column<uint8_t> invokes(given[1]);
+        const Column<int64_t> times(given[2]);
+        EventPairs pairs(owners.data(), invokes.data(), times.data(), rows_of(owners, invokes, times));
+        return Py_BuildValue("NNii", taken(pairs.invocations), taken(pairs.completions), int{pairs.is_sorted},
+                             int{pairs.has_abandoned});
+    });
+}
+
+PyObject* order_operations(PyObject*, PyObject* arguments) {
+    PyObject* given[6];
+    if (!PyArg_ParseTuple(arguments, "OOOOOO", &given[0], &given[1], &given[2], &given[3], &given[4], &given[5])) return nullptr;
+    return if_plain([&] {
+        const Column<int64_t> clients(given[0]), calls(given[1]), returns(given[2]);
+        const Column<int32_t> lines(given[3]);
+        const Column<uint8_t> outcomes(given[4]), keeps(given[5]);
+        const size_t size = rows_of(clients, calls, returns, lines, outcomes, keeps);
+        OrderedOperations found({clients.data(), calls.data(), returns.data(), lines.data(), outcomes.data(), keeps.data(), size});
+        return Py_BuildValue("NNNN(NN)iN", taken(found.rows), taken(found.process), taken(found.call), taken(found.ret),
+                             split_of(found.processes.after_unknown), split_of(found.processes.while_open),
+                             int{found.coarse}, bytes_of(found.processes.continued()));
+    });
+}
+
 PyMethodDef methods[] = {
+    {"scan_records", scan_records, METH_VARARGS, "Split JSON or CSV records into one column per field."},
+    {"cells_as_json", cells_as_json, METH_VARARGS, "Some scanned cells as a JSON list."},
+    {"pair_events", pair_events, METH_VARARGS, "Pair invocations with their completions."},
+    {"order_operations", order_operations, METH_VARARGS, "Order operations by their times, and assign their processes."},
+    {"scatter", scatter_in, METH_VARARGS, "Copy cells into some rows of a column."},
+    {"compare", compare_in, METH_VARARGS, "Compare two columns row by row."},
     {"kinds", kinds_in, METH_VARARGS, "Numbers for the distinct rows of some columns, and the first row of each."},
     {"rows_with", rows_with_in, METH_VARARGS, "The rows that hold one of some numbers."},
     {"pick", pick_in, METH_VARARGS, "Copy some rows of a column into another column."},

@@ -3,9 +3,8 @@
 #pragma once
 
 #include <algorithm>
-#include <map>
-#include <tuple>
 
+#include "moments.hpp"
 #include "processes.hpp"
 #include "rows.hpp"
 
@@ -126,19 +125,10 @@ public:
         given_.reserve(data.size() / 80);  // Few lines are shorter.
         each_line(data, begin, 1, pause, [&](Text line, size_t, int64_t number) { read_row(line, number); });
         rows.reserve(given_.size());
-        std::vector<Moment> moments;
-        moments.reserve(2 * given_.size());
-        for (size_t i = 0; i < given_.size(); ++i) {
-            moments.push_back({given_[i].call, false, static_cast<int32_t>(i)});
-            if (given_[i].ret != no_time) moments.push_back({given_[i].ret, true, static_cast<int32_t>(i)});
-        }
-        sort(moments);
-        for (auto tied = moments.begin(), next = tied; tied != moments.end(); tied = next) {
-            while (next != moments.end() && next->time == tied->time) ++next;
-            if (next - tied > 1) untie(tied, next);
-        }
+        const TimeOrder order(given_);
+        coarse = order.coarse;
         int64_t done = 0;
-        for (const Moment& moment : moments) {
+        for (const Moment& moment : order.moments) {
             if (++done % 20000 == 0) pause();
             take_place(moment);
         }
@@ -153,29 +143,6 @@ private:
         int64_t client, call, ret, line;
         int32_t operation, f, key, input, output, node;
     };
-
-    struct Moment {
-        int64_t time;
-        bool is_return;
-        int32_t row;
-
-        bool operator<(const Moment& other) const {
-            if (time != other.time) return time < other.time;
-            return is_return != other.is_return ? other.is_return : row < other.row;
-        }
-    };
-
-    // Most files are in the order of calls or of returns. Then each moment is near its place, and insertion is quickest.
-    static void sort(std::vector<Moment>& moments) {
-        size_t moves = 0;
-        for (size_t next = 1; next < moments.size(); ++next) {
-            const Moment moment = moments[next];
-            size_t at = next;
-            for (; at && moment < moments[at - 1]; --at) moments[at] = moments[at - 1];
-            moments[at] = moment;
-            if ((moves += next - at) > 64 * next) return std::sort(moments.begin(), moments.end());
-        }
-    }
 
     void read_row(Text text_of_row, int64_t number) {
         static constexpr Text known[names] = {"client", "op", "call", "return", "key", "in", "out", "node"};
@@ -196,38 +163,6 @@ private:
     static int64_t end_of(Text said, int64_t call) {
         const int64_t end = said.empty() || said == "null" ? no_time : integer(said);
         return end == -1 || end == INT64_MAX || (end == 0 && call > 0) ? no_time : end;
-    }
-
-    // Puts what happened at one time into an order that this allows: what moments.py does.
-    void untie(typename std::vector<Moment>::iterator begin, typename std::vector<Moment>::iterator end) {
-        if (end - begin == 2 && given_[begin[0].row].client != given_[begin[1].row].client) return;
-        std::unordered_map<int64_t, std::vector<Moment>> by_client;
-        for (auto tied = begin; tied != end; ++tied) by_client[given_[static_cast<size_t>(tied->row)].client].push_back(*tied);
-        std::vector<Moment> calls, returns;
-        std::map<Moment, std::vector<Moment>> again;
-        for (auto& [client, own] : by_client) {
-            const Moment earliest = own.front();
-            std::sort(own.begin(), own.end(), [this](const Moment& x, const Moment& y) { return step(x) < step(y); });
-            const auto is_return = [](const Moment& moment) { return moment.is_return; };
-            const auto first = std::find_if(own.begin(), own.end(), is_return);
-            const auto last = std::find_if_not(own.rbegin(), own.rend(), is_return).base();
-            calls.insert(calls.end(), own.begin(), first);
-            returns.insert(returns.end(), std::max(first, last), own.end());
-            if (first < last) again[earliest].assign(first, last);
-        }
-        coarse |= again.size() > 1;
-        std::sort(calls.begin(), calls.end());
-        std::sort(returns.begin(), returns.end());
-        begin = std::copy(calls.begin(), calls.end(), begin);
-        for (const auto& [earliest, own] : again) begin = std::copy(own.begin(), own.end(), begin);
-        std::copy(returns.begin(), returns.end(), begin);
-    }
-
-    // Sorts what one client does at one time: returns of earlier calls, then what is called and returns, then calls.
-    std::tuple<int, int32_t, bool> step(const Moment& moment) const {
-        const Given& row = given_[static_cast<size_t>(moment.row)];
-        if (row.call == row.ret) return {1, moment.row, moment.is_return};
-        return {moment.is_return ? 0 : 2, moment.row, moment.is_return};
     }
 
     void take_place(const Moment& moment) {

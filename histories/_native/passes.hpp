@@ -122,6 +122,14 @@ void pick(const Element* column, size_t size, const int32_t* rows, size_t many, 
     }
 }
 
+template <class Element>
+void scatter(const Element* cells, const int32_t* rows, size_t many, Element* column, size_t size) {
+    for (size_t i = 0; i < many; ++i) {
+        if (static_cast<size_t>(rows[i]) >= size) throw std::out_of_range("no such row");
+        column[rows[i]] = cells[i];
+    }
+}
+
 // All rows in the order of their numbers, which are below `groups`, and where the rows of each number end.
 inline std::pair<std::vector<int32_t>, std::vector<int32_t>> grouped(const int32_t* column, size_t size, size_t groups) {
     std::vector<int32_t> rows(size), ends(groups);

@@ -91,7 +91,12 @@ public:
         return true;
     }
 
+    // The value with which the text begins. It is not an object.
+    static Text first_value(Text text) { return Fields(text.data(), text.data() + text.size()).any(); }
+
 private:
+    Fields(const char* begin, const char* end) : at_(begin), end_(end) {}
+
     void read(Text& value) {
         skip_space();
         value = any();

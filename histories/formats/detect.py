@@ -32,6 +32,14 @@ def require_format(name: str) -> None:
         raise UsageError(f"unknown format {name!r}: the formats are {', '.join(FORMATS)}")
 
 
+def plain_history(data: bytes, format: str, options: Options) -> History | None:
+    """The history in a plain file of a known format, unless the options change its field mapping."""
+    from .known_formats import read_natively
+
+    is_constant = OWN_MODEL not in options and all(flag != "fields" for flag, _ in options)
+    return read_natively(data, format) if is_constant else None
+
+
 def records_in(
     path: str, data: bytes, format: str, options: Options, *, native: bool = True, constant: bool = True
 ) -> "History | Table":
@@ -39,11 +47,9 @@ def records_in(
 
     With `constant`, they are a history already if all their fields are known.
     """
-    from .known_formats import read_natively
-
     is_constant = constant and all(flag != "fields" for flag, _ in options)
     for_own_model = OWN_MODEL in options
-    if native and is_constant and not for_own_model and (plain := read_natively(data, format)):
+    if native and constant and (plain := plain_history(data, format, options)):
         return plain
     if format == "jepsen-log" and not is_constant:
         raise UsageError("--fields does not apply to a Jepsen log, which has no named fields")

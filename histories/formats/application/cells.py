@@ -11,7 +11,7 @@ from ..error_texts import is_missing, is_silent_on_key, text_of_error
 from ..rows.table import Table, picked
 from ..vocabulary import COMPARING, CONDITIONAL, FAILURE, OPERATIONS, READING, is_blank
 from .conditions import PUTS, is_set, tag_of
-from .layout import functions_of
+from .layout import Layout, functions_of
 from .rounding import widened_layout
 
 PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
@@ -24,8 +24,8 @@ _ANSWERING_APART: Final = OPERATIONS.keys() - READING - {"txn"} | {"remove"}
 class Cells:
     """The values with each meaning, one for each operation."""
 
-    def __init__(self, reading: Reading, table: Table) -> None:
-        self.reading, self.table, self.layout = reading, table, widened_layout(reading, table)
+    def __init__(self, reading: Reading, table: Table, layout: Layout | None = None) -> None:
+        self.reading, self.table, self.layout = reading, table, layout or widened_layout(reading, table)
         self.f: list[str] = picked(functions_of(reading, table), self.layout.asked)
         self.kinds = [reading.names.get(f, f) for f in self.f]
         self._used = {*chain.from_iterable(reading.fields.values())}
@@ -73,6 +73,10 @@ class Cells:
     def answered(self, *meanings: str) -> list[Any]:
         """The values in the records of the completions."""
         return self._picked(self.fields(*meanings), self.layout.answered)
+
+    def in_completions(self, field: str) -> list[Any]:
+        """The values of one field in the records of the completions."""
+        return self._picked([field], self.layout.answered)
 
     def _picked(self, fields: list[str], rows: Sequence[int | None]) -> list[Any]:
         return picked(self.table.first(fields, self._used), rows) if fields else [None] * len(rows)

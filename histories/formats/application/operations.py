@@ -43,6 +43,26 @@ def without_retries(reading: Reading, table: Table, history: History) -> History
     return with_merged_retries(reading, table, history, rows)
 
 
+def with_value_conventions(cells: Cells, history: History, stated: Sequence[int]) -> History:
+    """Interpret the `value` of events as Jepsen does. `stated` marks the outputs that have a field of their own."""
+    reading, are_events = cells.reading, cells.table.format == "events"
+    if reading.is_for_own_model:
+        may_have_keys = reading.invocations and cells.fields("value") and not are_events and "key" not in reading.fields
+        return with_own_keys(history) if may_have_keys else history
+    if reading.invocations and cells.fields("value", "stated"):
+        return understood(history, stated, are_events or bool(cells.fields("key")), reading.names)
+    return history
+
+
+def malformed_comparison(reading: Reading, history: History) -> tuple[str, Value] | None:
+    """The name and the input of the first compare-and-set whose input is not [expected, new]."""
+    comparing = {f for f in history.columns.functions if reading.names.get(f, f) in COMPARING}
+    for f, value in combinations(history.columns, "f", "input") if comparing else ():
+        if f in comparing and (type(value) is not tuple or len(value) != 2):
+            return f, value
+    return None
+
+
 def _kept(reading: Reading, table: Table) -> tuple[History, list[int]]:
     reads = [f for f, ours in reading.names.items() if ours in READING]
     key = reading.fields, reading.units, reading.invocations, reading.outcomes, reading.conditions, reads
@@ -53,7 +73,7 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     """The history, and the place of each of its operations among the cells."""
     reading, table, layout = cells.reading, cells.table, cells.layout
     everyone = _clients(cells)
-    given = _operations(cells, picked(everyone, layout.asked))
+    given = operation_fields(cells, picked(everyone, layout.asked))
     order, coarse = layout.order, False
     if not order:
         order, coarse = in_time_order(given["process"], given["invoked"], given["completed"])
@@ -64,18 +84,14 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     columns, splits = in_columns(table.source.path, given, order, idle, not are_events, for_own_model=is_own)
     warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
     initial = _initial(cells, given["key"])
-    history = History.from_columns(columns, _faults(cells), warnings, coarse=coarse, initial=initial)
-    if is_own:
-        may_have_keys = reading.invocations and cells.fields("value") and not are_events and "key" not in reading.fields
-        history = with_own_keys(history) if may_have_keys else history
-    elif reading.invocations and cells.fields("value", "stated"):
-        stated = [each is not None for each in picked(cells.answered("stated", "output"), places)]
-        history = understood(history, stated, are_events or bool(cells.fields("key")), reading.names)
+    history = History.from_columns(columns, faults_in(cells), warnings, coarse=coarse, initial=initial)
+    stated = [each is not None for each in picked(cells.answered("stated", "output"), places)]
+    history = with_value_conventions(cells, history, stated)
     _require_pairs(cells, history)
     return history.with_labels(labels_of(reading, table, layout, columns.process, picked(layout.asked, places))), places
 
 
-def _operations(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:
+def operation_fields(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:
     """A list for each field of the operations, as `in_columns` takes them."""
     table, layout = cells.table, cells.layout
     outcomes, outputs = _results(cells)
@@ -113,7 +129,8 @@ def _keys(cells: Cells) -> list[Value]:
     return [key if key is None or type(key) is str else key_of(key) for key in keys]
 
 
-def _faults(cells: Cells) -> Iterator[NemesisEvent]:
+def faults_in(cells: Cells) -> Iterator[NemesisEvent]:
+    """The events of the nemesis."""
     names, values = (cells.table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
     lines = ((str(names[row]), values[row], time) for row, time in cells.layout.faults)
     return faults(lines, once=cells.table.format == "events")
@@ -121,12 +138,12 @@ def _faults(cells: Cells) -> Iterator[NemesisEvent]:
 
 def _require_pairs(cells: Cells, history: History) -> None:
     """Raises `HistoryError` for a compare-and-set whose input is not [expected, new]."""
-    comparing = {f for f in history.columns.functions if cells.reading.names.get(f, f) in COMPARING}
-    for f, value in combinations(history.columns, "f", "input") if comparing else ():
-        if f in comparing and (type(value) is not tuple or len(value) != 2):
-            time = next(each.invoked for each in history if (each.f, each.input) == (f, value))
-            row = cells.layout.asked[[*zip(cells.f, cells.layout.invoked, strict=True)].index((f, time))]
-            raise cells.table.blame(row, f"the input of {f} is {value!r}: it must be the list [expected, new]")
+    if malformed := malformed_comparison(cells.reading, history):
+        f, value = malformed
+        time = next(each.invoked for each in history if (each.f, each.input) == malformed)
+        row = cells.layout.asked[[*zip(cells.f, cells.layout.invoked, strict=True)].index((f, time))]
+        advice = "it must be the list [expected, new], or pass --fields expected=NAME,new=NAME"
+        raise cells.table.blame(row, f"the input of {f} is {value!r}: {advice}")
 
 
 def _results(cells: Cells) -> tuple[list[str], list[Any]]:

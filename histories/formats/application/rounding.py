@@ -10,7 +10,7 @@ So the computed end moves outwards by both resolutions. It stops at the next ope
 """
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Any, Final
 
@@ -57,6 +57,14 @@ def rounding_of(reading: Reading, table: Table, fields: Sequence[str]) -> Roundi
     is_instant = any(call == end for call, end in zip(layout.invoked, layout.completed, strict=True))
     is_crowded = _is_crowded(clients_of(reading, table), layout)
     cells = {meaning: _sample(table, reading.fields[meaning], layout.asked) for meaning in used}
+    return rounding_of_samples(reading, cells, fields, is_instant=is_instant, is_crowded=is_crowded)
+
+
+def rounding_of_samples(
+    reading: Reading, cells: Mapping[str, Sequence[Any]], fields: Sequence[str], *, is_instant: bool, is_crowded: bool
+) -> Rounding | None:
+    """The same, from sample `cells` of two of the `TIMES`."""
+    used = [*cells]
     is_real = any(is_since_1970(time, reading.units.get(used[0], "ns")) for time in cells[used[0]][:1])
     steps = {}
     for meaning in used:
@@ -102,6 +110,11 @@ def clients_of(reading: Reading, table: Table) -> list[Any]:
     return picked(table.joined(reading.fields.get("client", ())), layout_of(reading, table).asked)
 
 
+def spread_over(rows: Sequence[int]) -> Sequence[int]:
+    """The rows whose times show the resolution."""
+    return rows[:: len(rows) // _SAMPLE + 1]
+
+
 def _later(clients: Sequence[Any], calls: Sequence[Any], ends: Sequence[Any], slack: int) -> list[Any]:
     """The ends, later by the slack. A client that may have done one thing at a time was done at its next call."""
     found: list[Any] = [None if end is None else min(end + slack, _LARGEST) for end in ends]
@@ -138,5 +151,5 @@ def _is_crowded(clients: Sequence[Any], layout: Layout) -> bool:
 
 def _sample(table: Table, fields: Sequence[str], rows: Sequence[int]) -> list[Any]:
     """Some of the times in these rows, from the whole file."""
-    cells = picked(table.first(fields), rows[:: len(rows) // _SAMPLE + 1])
+    cells = picked(table.first(fields), spread_over(rows))
     return [each for each in cells if not never_came(each)]

@@ -43,7 +43,8 @@ def infer_answers(draft: Draft, history: History) -> None:
     has_conditions = bool(draft.having("ifabsent", "ifmatch", "expected"))  # then some writes have other names now
     draft.name({*history.columns.functions, *(draft.names if has_conditions else ())})
     answers = Answers(history, draft.reading())
-    if not draft.options and (answers.are_all_written() or answers.are_all_tags()):
+    names_only_fields = all(flag in ("fields", "none") for flag, _ in draft.options)
+    if (names_only_fields and answers.are_all_written()) or (not draft.options and answers.are_all_tags()):
         return
     survey = Survey(draft, history)
     if draft.is_set:

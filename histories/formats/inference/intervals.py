@@ -81,7 +81,8 @@ class Intervals:
 
     def _unit_by_size(self, fields: Sequence[str]) -> str:
         rows = zip(*map(self.table.column, fields), strict=True)
-        return unit_of([time for row in rows for time in row if time and not never_came(time)])
+        times = [time for row in rows for time in row if time and not never_came(time)]
+        return unit_of(times, self.table.count_times(fields))
 
     def _doubt_units(self, timed: Sequence[tuple[Any, ...]], clock: str, stated: dict[str, str]) -> None:
         """Ask for the unit of the time or of the duration, if only its size suggests one."""

@@ -75,6 +75,7 @@ class _Records:
                     return 0
                 ends_differently = self._endings[earlier] != self._endings[place]
                 count += (ends_differently and not must_differ) if is_read else (ends_differently or not must_differ)
+        self._table.require_all_repeats(fields)
         return count
 
     def _is_same_request(self, one: int, other: int) -> bool:

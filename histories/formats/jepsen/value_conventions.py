@@ -7,6 +7,7 @@
 * The value of an `ok` is the answer, or the input again where there is none. A compare-and-set that is `ok` has set.
 """
 
+from array import array
 from collections.abc import Mapping, Sequence
 from itertools import compress, count
 from typing import Any, Final, TypeGuard
@@ -15,7 +16,8 @@ from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
-from ...columns import Columns
+from ...column_functions import GREATER, LESS, among, compared, distinct, picked, rows_with, scatter
+from ...columns import OUTCOMES, Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
 from ...operation import Value
@@ -146,13 +148,26 @@ def _with_answers(said: Columns, stated: Sequence[int], names: Mapping[str, str]
         if f in unsure and answer not in (None, given) and (f not in sums or type(answer) is int):
             repeating -= sums if f in sums else {f}
 
-    def output(f: str, given: Value, answer: Value, outcome: str) -> Value:
-        return (kinds[f] == "cas" or None) if f in repeating and outcome == "ok" and answer in (None, given) else answer
-
-    found = recoded(said, "output", output, "f", "input", "output", "outcome")
-    for row in compress(count(), stated):
-        found.output[row] = said.output[row]
+    found = _without_echoes(said, stated, {f: kinds[f] == "cas" for f in repeating})
     return recoded(found, "input", _transfer) if "transfer" in kinds.values() else found
+
+
+def _without_echoes(said: Columns, stated: Sequence[int], is_cas: Mapping[str, bool]) -> Columns:
+    """For these operations, an output that is null or repeats the input becomes null, or true for a compare-and-set."""
+    output = said.output[:]
+    values = [*said.values, True] if any(is_cas.values()) else said.values
+    for f in distinct(said.f):
+        if values[f] not in is_cas:
+            continue
+        rows = among(rows_with(said.f, {f}), said.outcome, {OUTCOMES.index("ok")})
+        scatter(output, rows, len(values) - 1 if is_cas[str(values[f])] else 0)
+        differing = among(rows, compared(said.input, said.output), {LESS, GREATER})
+        for row in compress(differing, picked(said.output, differing)):
+            if values[said.output[row]] not in (None, values[said.input[row]]):
+                output[row] = said.output[row]
+    kept = rows_with(array("B", stated), {True})
+    scatter(output, kept, picked(said.output, kept))
+    return replace(said, output=output, values=values)
 
 
 def _transfer(value: Any) -> Any:

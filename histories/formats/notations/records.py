@@ -43,7 +43,12 @@ class Records(Source):
     """
 
     def __iter__(self) -> Iterator[Record]:
-        return map(without_variants, _unfolded(self.as_written()))
+        return self.rewritten(self.as_written())
+
+    @staticmethod
+    def rewritten(records: Iterable[Record]) -> Iterator[Record]:
+        """The records with plain fields for their variants, and replaced by any records that they contain."""
+        return map(without_variants, _unfolded(records))
 
     def with_whole_values(self) -> Iterator[Record]:
         """The records, in which an input or an answer such as `["ok", 5]` is not taken for a variant."""

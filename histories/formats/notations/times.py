@@ -72,8 +72,8 @@ def is_recent(time: Any, unit: str) -> bool:
     return isinstance(found := _number(time), int | float) and 1.5e18 <= found * UNITS[unit] < 2e18
 
 
-def unit_of(times: Collection[Any]) -> str:
-    """The unit of these times, where nothing says it.
+def unit_of(times: Collection[Any], count: int | None = None) -> str:
+    """The unit of these times, where nothing says it. They may be a sample of `count` times, with the extremes.
 
     Integers are nanoseconds, and others seconds, unless they look like times since 1970 in another unit: as
     nanoseconds, they would also follow each other faster than anybody can record them. Raises `HistoryError` for times
@@ -85,7 +85,7 @@ def unit_of(times: Collection[Any]) -> str:
     numbers = [time for time in map(_number, times) if isinstance(time, int | float) and abs(time) < 2**64] or [0]
     is_whole = max(numbers) >= 10**11 and not any(time % 1 for time in numbers)  # no seconds, even with a point
     has_fractions = float in map(type, numbers) and not is_whole
-    return unit_between(min(numbers), max(numbers), len(numbers), fractions=has_fractions)
+    return unit_between(min(numbers), max(numbers), count or len(numbers), fractions=has_fractions)
 
 
 def unit_between(least: float, largest: float, count: int, *, fractions: bool = False) -> str:

@@ -48,12 +48,17 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
 
 def to_columns(raw: Sequence[bytes]) -> Columns:
     """The columns that native code gave, with the values that their numbers stand for. Raises one of `NOT_PLAIN`."""
-    try:
-        values = msgspec.json.decode(raw[-1], type=_SHALLOW)
-    except msgspec.ValidationError:
-        values = [*map(to_value, msgspec.json.decode(raw[-1], type=list[RawValue]))]
-    fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw), values]
+    fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw), decoded_values(raw[-1])]
     return Columns(*fields)
+
+
+def decoded_values(json: bytes) -> list[Any]:
+    """The values in a JSON list. Raises one of `NOT_PLAIN`."""
+    try:
+        values: list[Any] = msgspec.json.decode(json, type=_SHALLOW)
+    except msgspec.ValidationError:
+        values = [*map(to_value, msgspec.json.decode(json, type=list[RawValue]))]
+    return values
 
 
 def others(data: bytes, raw: Sequence[bytes]) -> list[bytes]:

@@ -93,6 +93,13 @@ class Table:
             self._kept[repr(key)] = compute()
         return cast(T, self._kept[repr(key)])
 
+    def count_times(self, fields: Sequence[str]) -> int | None:
+        """For an excerpt, the number of numeric timestamps in these fields of the whole file; otherwise None."""
+        return None
+
+    def require_all_repeats(self, fields: Sequence[str]) -> None:
+        """An excerpt raises an error here if it may lack operations that share an id in these fields."""
+
     def blame(self, row: int, reason: str) -> HistoryError:
         """An error that names the line of this record."""
         return HistoryError(reason, self.source.path, self.lines[row])

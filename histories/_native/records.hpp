@@ -1,0 +1,309 @@
+// Splits JSON Lines, a JSON array or CSV into one column per field, without interpreting the fields.
+// formats/sampled/scan.py describes the result.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include "timestamps.hpp"
+
+namespace splitbrain {
+
+// The cells of all records.
+class RecordColumns {
+public:
+    // Cells with a fixed number. The texts follow them.
+    static constexpr int32_t absent = 0, object = 1, null = 2;
+
+    struct Field {
+        std::string path;
+        int64_t unit = 0;            // nonzero for timestamps
+        std::vector<int32_t> cells;  // for timestamps, their types
+        std::vector<int64_t> times;
+    };
+
+    std::map<std::string, int64_t> units;
+    size_t max_records = 0;
+    std::vector<Field> fields;
+    std::vector<int64_t> offsets;  // where each record begins, and where the last one ends
+    std::vector<int32_t> lines;
+    Interned texts;
+
+    size_t add_field(const std::string& path) {
+        const auto has_path = [&](const Field& field) { return field.path == path; };
+        require(fields.size() < max_fields && std::none_of(fields.begin(), fields.end(), has_path));
+        fields.push_back({path, units.count(path) ? units[path] : 0, {}, {}});
+        return fields.size() - 1;
+    }
+
+    void add_record(size_t offset, int64_t line, size_t file_size) {
+        require(line < 1 << 30 && lines.size() < 1 << 30);
+        if (lines.size() == 1000) reserve(std::min(file_size / 16, file_size / offset * 1100));
+        offsets.push_back(static_cast<int64_t>(offset));
+        lines.push_back(static_cast<int32_t>(line));
+    }
+
+    void set(size_t index, Text text, bool is_json) {
+        Field& field = next_cell_of(index);
+        if (!field.unit) return field.cells.push_back(text.empty() ? absent : null + texts.number(text));
+        const Timestamp time = parse_timestamp(text, field.unit, is_json);
+        field.cells.push_back(static_cast<int32_t>(time.type));
+        field.times.push_back(time.nanoseconds);
+    }
+
+    void set_object(size_t index) {
+        require(!fields[index].unit);
+        next_cell_of(index).cells.push_back(object);
+    }
+
+    void finish(size_t offset) {
+        offsets.push_back(static_cast<int64_t>(offset));
+        for (Field& field : fields) pad(field, lines.size());
+    }
+
+    bool is_full() const { return lines.size() == max_records; }
+
+private:
+    static constexpr size_t max_fields = 48;
+
+    Field& next_cell_of(size_t index) {
+        Field& field = fields[index];
+        require(field.cells.size() < lines.size());  // Otherwise the record has this field twice.
+        pad(field, lines.size() - 1);
+        return field;
+    }
+
+    static void pad(Field& field, size_t size) {
+        while (field.cells.size() < size) {
+            field.cells.push_back(absent);
+            if (field.unit) field.times.push_back(no_time);
+        }
+    }
+
+    void reserve(size_t records) {
+        offsets.reserve(records);
+        lines.reserve(records);
+        for (Field& field : fields) {
+            field.cells.reserve(records);
+            if (field.unit) field.times.reserve(records);
+        }
+    }
+};
+
+class JsonScanner {
+public:
+    JsonScanner(Text data, RecordColumns& columns)
+        : begin_(data.data()), at_(begin_), end_(begin_ + data.size()), columns_(columns) {}
+
+    void scan(const std::function<void()>& pause) {
+        skip_space();
+        const bool is_array = take('[');
+        for (int64_t previous_line = 0;;) {
+            const int64_t line = line_;
+            columns_.add_record(static_cast<size_t>(at_ - begin_), line, static_cast<size_t>(end_ - begin_));
+            read_object(0, 0);
+            require(is_array || (line > previous_line && line_ == line));
+            previous_line = line;
+            const auto record_end = static_cast<size_t>(at_ - begin_);
+            skip_space();
+            if (columns_.is_full()) return columns_.finish(record_end);
+            if (is_array ? !take(',') : at_ == end_) {
+                require((!is_array || take(']')) && at_ == end_);
+                return columns_.finish(record_end);
+            }
+            if (columns_.lines.size() % 20000 == 0) pause();
+        }
+    }
+
+private:
+    static constexpr int max_depth = 4;
+
+    // Node 0 is the record, and node n is the field n - 1. Most records have their fields in the same order, so
+    // `first` and `next` remember which nodes followed the last time.
+    struct Node {
+        Text quoted_name;
+        size_t parent = 0, first = 0, next = 0;
+    };
+
+    void read_object(size_t parent, int depth) {
+        require(depth < max_depth && take('{'));
+        for (size_t previous = 0; peek() != '}';) {
+            require(!previous || take(','));
+            const size_t node = read_name(parent, previous ? nodes_[previous].next : nodes_[parent].first);
+            (previous ? nodes_[previous].next : nodes_[parent].first) = node;
+            previous = node;
+            skip_space();
+            require(take(':'));
+            if (peek() == '{') {
+                columns_.set_object(node - 1);
+                read_object(node, depth + 1);
+            } else {
+                columns_.set(node - 1, read_value(), true);
+            }
+            skip_space();
+        }
+        ++at_;
+    }
+
+    size_t read_name(size_t parent, size_t expected) {
+        const Text rest(at_, static_cast<size_t>(end_ - at_)), likely = nodes_[expected].quoted_name;
+        if (expected && rest.substr(0, likely.size()) == likely) {
+            at_ += likely.size();
+            return expected;
+        }
+        require(peek() == '"');
+        const Text quoted = read_value();
+        for (size_t node = 1; node < nodes_.size(); ++node)
+            if (nodes_[node].parent == parent && nodes_[node].quoted_name == quoted) return node;
+        const std::string name(quoted.substr(1, quoted.size() - 2));
+        require(name.find('\\') == name.npos);
+        columns_.add_field(parent ? columns_.fields[parent - 1].path + "." + name : name);
+        nodes_.push_back({quoted, parent});
+        return nodes_.size() - 1;
+    }
+
+    Text read_value() {
+        const Text value = Fields::first_value({at_, static_cast<size_t>(end_ - at_)});
+        if (value[0] == '[') line_ += std::count(value.begin(), value.end(), '\n');
+        at_ += value.size();
+        return value;
+    }
+
+    char peek() const {
+        require(at_ < end_);
+        return *at_;
+    }
+
+    bool take(char wanted) {
+        if (peek() != wanted) return false;
+        ++at_;
+        skip_space();
+        return true;
+    }
+
+    void skip_space() {
+        for (; at_ < end_ && *at_ <= ' ' && (*at_ == ' ' || *at_ == '\n' || *at_ == '\r' || *at_ == '\t'); ++at_)
+            line_ += *at_ == '\n';
+    }
+
+    const char *begin_, *at_, *end_;
+    int64_t line_ = 1;
+    RecordColumns& columns_;
+    std::vector<Node> nodes_{1};
+};
+
+// A table whose first line is the header, and whose rows are one line each.
+class CsvScanner {
+public:
+    CsvScanner(Text data, char delimiter, RecordColumns& columns) : data_(data), delimiter_(delimiter), columns_(columns) {}
+
+    void scan(const std::function<void()>& pause) {
+        Text header = take_line();
+        do columns_.add_field(std::string(take_cell(header)));
+        while (take_prefix(header, delimiter_));
+        for (int64_t number = 2; at_ < data_.size() && !columns_.is_full(); ++number) {
+            if (number % 20000 == 0) pause();
+            const size_t offset = at_;
+            Text line = take_line();
+            if (line.empty()) continue;
+            columns_.add_record(offset, number, data_.size());
+            for (size_t index = 0; index < columns_.fields.size(); ++index) {
+                require(!index || take_prefix(line, delimiter_));
+                columns_.set(index, take_cell(line), false);
+            }
+            require(line.empty());
+        }
+        columns_.finish(at_);
+    }
+
+private:
+    Text take_line() {
+        Text line = data_.substr(at_, data_.find('\n', at_) - at_);
+        at_ = std::min(at_ + line.size() + 1, data_.size());
+        if (!line.empty() && line.back() == '\r') line.remove_suffix(1);
+        require(line.find('\r') == Text::npos);
+        return line;
+    }
+
+    // The cell without its outer quotes and spaces. Inner quotes stay doubled.
+    Text take_cell(Text& line) const {
+        while (take_prefix(line, ' ')) {}
+        const bool is_quoted = take_prefix(line, '"');
+        size_t end = 0;
+        if (is_quoted) {
+            while ((end = line.find('"', end)) != Text::npos && line.substr(end, 2) == "\"\"") end += 2;
+            require(end != Text::npos);
+        } else {
+            while (end < line.size() && line[end] != delimiter_ && line[end] != '"') ++end;
+        }
+        Text cell = line.substr(0, end);
+        line.remove_prefix(end + is_quoted);
+        while (take_prefix(cell, ' ')) {}
+        while (!cell.empty() && cell.back() == ' ') cell.remove_suffix(1);
+        return cell;
+    }
+
+    const Text data_;
+    const char delimiter_;
+    RecordColumns& columns_;
+    size_t at_ = 0;
+};
+
+// `CellType` in formats/sampled/scan.py has the same numbers. Python decodes and classifies the irregular cells.
+enum class CellType : uint8_t { irregular, integer, decimal, string };
+
+// Whether it needs no escapes, cannot hold a record, and has a digit, unlike the words for null.
+inline bool is_regular_string(Text text) {
+    static constexpr uint8_t digit = 1, special = 2;
+    static constexpr auto flags_of = [] {
+        std::array<uint8_t, 256> flags{};
+        for (int c = 0; c < 256; ++c) {
+            if (c >= '0' && c <= '9') flags[c] = digit;
+            if (c < ' ' || c > '~' || c == '"' || c == '\\' || c == '{' || c == '=') flags[c] = special;
+        }
+        return flags;
+    }();
+    uint8_t flags = 0;
+    for (const char c : text) flags |= flags_of[static_cast<uint8_t>(c)];
+    return flags == digit;
+}
+
+// Whether a CSV cell may be a number, or a literal of JSON or Python.
+inline bool may_be_literal(Text text) {
+    if (is_digit(text[0])) {
+        Text rest = text;
+        take_digits(rest);
+        return !take_prefix(rest, '-') && text.find_first_not_of("0123456789.,eE+-") == Text::npos;
+    }
+    if (text[0] != '(') return text[0] == '[' || text[0] == '-' || text[0] == '+';
+    const bool has_name = text.size() > 1 && text[1] >= 'a' && text[1] <= 'z' && text.substr(1, 3) != "set";
+    return !has_name || text.find('\'') != Text::npos;
+}
+
+inline CellType type_of(Text text, bool is_json) {
+    Text rest = text;
+    const Text whole = take_digits(rest);
+    if (!whole.empty() && whole.size() <= 19 && (whole[0] != '0' || whole.size() == 1)) {
+        if (rest.empty()) return text == "0" || text == "1" ? CellType::irregular : CellType::integer;
+        const bool has_fraction = take_prefix(rest, '.') && !take_digits(rest).empty() && rest.empty() && text.back() != '0';
+        if (has_fraction && text.size() <= (is_json ? 24 : 16)) return CellType::decimal;
+    }
+    const bool is_string = is_json ? text[0] == '"' : !may_be_literal(text);
+    const bool is_regular = is_string && is_regular_string(is_json ? text.substr(1, text.size() - 2) : text);
+    return is_regular ? CellType::string : CellType::irregular;
+}
+
+// Appends a cell as JSON. An irregular CSV cell becomes a string, which Python has yet to interpret.
+inline void append_json(std::string& json, Text text, CellType type, bool is_json) {
+    if (is_json || type == CellType::integer || type == CellType::decimal) return void(json += text);
+    json += '"';
+    if (type == CellType::string) json += text;
+    for (size_t at = 0; type == CellType::irregular && at < text.size(); at += text[at] == '"' ? 2 : 1) {
+        if (text[at] == '"' || text[at] == '\\' || text[at] == '\t') json += '\\';
+        json += text[at] == '\t' ? 't' : text[at];
+    }
+    json += '"';
+}
+
+}  // namespace splitbrain

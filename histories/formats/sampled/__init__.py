@@ -1,0 +1,1 @@
+"""Reads large JSON and CSV files natively, with a field mapping that is inferred from a representative sample."""

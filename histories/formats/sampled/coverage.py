@@ -1,0 +1,118 @@
+"""Checks the few conclusions of the inference that depend on more than one operation of each shape."""
+
+from array import array
+from collections.abc import Iterator, Sequence
+from itertools import compress
+from typing import Final
+
+from ...column_functions import among, distinct
+from ...reading import Options, Reading, word
+from ..application.cells import Cells
+from ..application.layout import layout_of
+from ..application.rounding import TIMES, rounding_of_samples, spread_over
+from ..field_names import suggested
+from ..inference.outcomes import Evidence
+from ..inference.signs import is_negative
+from ..notations.times import never_came
+from ..rows.table import Table
+from ..vocabulary import READING, WRITING, is_blank, known_meaning, words
+from .excerpt import Excerpt
+from .scan import CellType, Scan, is_special, require
+from .timeline import Timeline
+
+_VALUES: Final = ("input", "value", "output", "expected", "new")
+_SUPPORTED_MEANINGS: Final = {*_VALUES} | words(
+    "f type client id node key time index call return outcome error found swapped unknown source target amount fence "
+    "version versionfound none"
+)
+
+
+def require_supported(reading: Reading, excerpt: Excerpt) -> None:
+    """Durations, tags, conditions, retries and list elements such as `args.0` need the general reader."""
+    for meaning, fields in reading.fields.items():
+        require(not fields or meaning in _SUPPORTED_MEANINGS, f"a field with the meaning {meaning}")
+        require(excerpt.raw.keys() >= {*fields}, "a list of arguments")
+    names = {*excerpt.first(reading.fields["f"])}
+    require(not any(" " in str(name) for name in names), "an operation name that may contain arguments")
+
+
+def require_same_layout(reading: Reading, excerpt: Excerpt, timeline: Timeline, places: Sequence[int]) -> None:
+    """Both readers must pair and time the sampled operations alike."""
+    layout = layout_of(reading, excerpt)
+    require(len(layout.asked) == len(places), "other operations in the sample")
+    require(layout.has_times or not (layout.faults or reading.fields.get("time")), "faults without times")
+    for place, first, last, invoked in zip(places, layout.asked, layout.answered, layout.invoked, strict=True):
+        rows = excerpt.rows[first], excerpt.rows[first if last is None else last]
+        require(rows == (timeline.invocations[place], timeline.completions[place]), "other pairs in the sample")
+        require(invoked == timeline.invoked[place] or not layout.has_times, "other times in the sample")
+
+
+def require_exact_times(reading: Reading, excerpt: Excerpt, timeline: Timeline) -> None:
+    """Mirrors `infer_rounding`: starts and ends must have similar resolutions."""
+    if reading.invocations or "rounded" in reading.fields:
+        return
+    source = excerpt.scan.excerpt(excerpt.source.path, spread_over(timeline.invocations))
+    table = Table(source, source.as_written())
+    fields = {meaning: reading.fields[meaning][0] for meaning in TIMES[:2]}
+    require(table.raw.keys() >= {*fields.values()}, "hardly any operation ends")
+    times = {meaning: [each for each in table.raw[field] if not never_came(each)] for meaning, field in fields.items()}
+    for is_crowded in (False, True):
+        rounding = rounding_of_samples(reading, times, [*fields.values()], is_instant=False, is_crowded=is_crowded)
+        require(rounding is None, "rounded times")
+
+
+def require_one_spelling(reading: Reading, scan: Scan) -> None:
+    """Mirrors `infer_spellings`: a table must not have both `1.5` and `1.50`. The sample has the special values."""
+    require(not reading.spellings, "several spellings of one value")
+    for meanings in (("key",), ("client",), _VALUES) if scan.delimiter else ():
+        fields = [field for meaning in meanings for field in reading.fields.get(meaning, ())]
+        cells = sum((scan.cells[field] for field in fields if field in scan.cells), array("i"))
+        irregular = array("i", distinct(among(cells, scan.types, {CellType.IRREGULAR})))
+        if _numbers(scan, irregular):
+            numbers = _numbers(scan, array("i", distinct(cells)))
+            require(len({*numbers}) == len(numbers), "several spellings of one number")
+
+
+def messages_that_matter(cells: Cells, places: Sequence[int]) -> Iterator[tuple[str, list[int]]]:
+    """Each unused field that may explain failures, with the sampled operations for which its text matters."""
+    endings = [*cells.endings()]
+    if not endings or not cells.fields("none"):
+        return
+    doubtful = []
+    for meaning, column in endings:
+        doubtful += [place for place, said in zip(places, column, strict=True) if not _is_success(meaning, said)]
+    for field in Evidence(cells, ()).message_fields:
+        yield field, [*places] if "remark" in suggested(field) else doubtful
+
+
+def require_decided_statuses(cells: Cells, options: Options) -> None:
+    """Mirrors `Evidence`: a status may mean success because a read returned a written value, anywhere in the file."""
+    endings = [*cells.endings()]
+    if not endings:
+        return
+    for (flag, key), meant in options.items():
+        is_success = flag == "answers" and known_meaning(key.rpartition(":")[2].strip('"')) == "ok"
+        require(not is_success or meant == "ok", "an option may be for a status or for a response")
+    evidence = Evidence(cells, ())
+    responses = zip(cells.kinds, cells.outputs(), strict=True)
+    reads_text = [kind in READING and type(output) is str and not is_blank(output) for kind, output in responses]
+    writes = [kind in WRITING for kind in cells.kinds]
+    remarks = [
+        ("remark", cells.in_completions(each)) for each in evidence.message_fields if "remark" in suggested(each)
+    ]
+    for meaning, column in (*endings, *remarks):
+        proven = {*compress(column, evidence.proven)}
+        undecided = {said for said in {*compress(column, reads_text)} - proven if known_meaning(said) != "ok"}
+        if meaning == "outcome":
+            unread = {*compress(column, writes)} - {*compress(column, evidence.visible)} - proven
+            undecided |= {said for said in unread if not known_meaning(said) and not is_negative(said)}
+        require(all(("answers", word(said)) in options for said in undecided), "a status that values may explain")
+    require(any(evidence.proven) or not (any(reads_text) and evidence.message_fields), "a field may hold messages")
+
+
+def _is_success(meaning: str, said: object) -> bool:
+    return is_blank(said) if meaning == "error" else known_meaning(said) == "ok"
+
+
+def _numbers(scan: Scan, cells: "array[int]") -> list[float]:
+    return [value for value in scan.values(cells) if type(value) in (int, float) and not is_special(value)]

@@ -1,0 +1,58 @@
+"""A table with some records of a scanned file, as the general reader parses them."""
+
+from array import array
+from collections.abc import Sequence
+
+from ...column_functions import GREATER, compared, kinds, picked, rows_with
+from ..notations.lines import Record
+from ..notations.records import are_operations
+from ..rows.table import Table
+from .scan import ABSENT, Scan, TimeType, may_hold_record, require
+from .timeline import Timeline
+
+
+class Excerpt(Table):
+    """The `records` in these `rows` of the scan, with their lines in the whole file."""
+
+    def __init__(self, path: str, format: str, scan: Scan, rows: Sequence[int], timeline: Timeline | None) -> None:
+        self.scan, self.rows, self.timeline = scan, rows, timeline
+        source = scan.excerpt(path, rows)
+        numbered = [(source.number, record) for record in source.as_written()]
+        self.records: list[Record] = [record for _, record in numbered]
+        require(len(numbered) == len(rows) and not source.warnings, "a row that is no record")
+        require([*source.rewritten(self.records)] == self.records, "a variant, or a record inside another")
+        with_messages = {tuple(each): each for each in reversed(self.records) if _has_message(each)}
+        require(all(are_operations([each]) for each in with_messages.values()), "a text may hold a record")
+        super().__init__(source, self.records, format)
+        leaves = {field for field, types in self.types.items() if types != {dict}}
+        require(leaves <= scan.cells.keys(), "a renamed column")
+        require(not any(dict in self.types[field] for field in leaves), "a field with both objects and other values")
+        self.lines = [scan.lines[row] for row in rows]
+        line_in_file = {number: line for (number, _), line in zip(numbered, self.lines, strict=True)}
+        source.spellings = {line_in_file[number]: texts for number, texts in source.spellings.items()}
+
+    def with_rows(self, rows: Sequence[int]) -> "Excerpt":
+        """An excerpt of other rows, with the warnings so far."""
+        if rows == self.rows:
+            return self
+        other = Excerpt(self.source.path, self.format, self.scan, rows, self.timeline)
+        other.source.warnings = self.source.warnings
+        return other
+
+    def count_times(self, fields: Sequence[str]) -> int | None:
+        if not self.scan.times.keys() >= {*fields}:
+            return None
+        numbers = {TimeType.INTEGER, TimeType.WHOLE_DECIMAL, TimeType.DECIMAL}
+        return sum(len(rows_with(self.scan.cells[field], numbers)) for field in fields)
+
+    def require_all_repeats(self, fields: Sequence[str]) -> None:
+        assert self.timeline is not None
+        columns = [self.scan.by_value(self.timeline.at_invocation(self.scan.column(field))) for field in fields]
+        filled = rows_with(compared(columns[-1], array("i", [ABSENT]) * len(columns[-1])), {GREATER})
+        ids = [picked(column, filled) for column in columns]
+        is_unique = any(len(kinds(*scope)[1]) == len(filled) for scope in (ids[-1:], ids))
+        require(is_unique, "a repeated request id")
+
+
+def _has_message(record: Record) -> bool:
+    return any(map(may_hold_record, record.values()))

@@ -1,0 +1,104 @@
+"""The steps of reading a file by a sample. The result equals that of the general reader, including its questions."""
+
+from contextlib import suppress
+from typing import Final
+
+from ...history import History
+from ...reading import Options, Reading
+from ...time_limit import require_time
+from ..application.apply import apply
+from ..application.cells import Cells
+from ..etcd import is_request
+from ..inference.answers import infer_answers
+from ..inference.draft import Draft
+from ..inference.fields import infer_fields
+from ..inference.layout import infer_layout
+from ..inference.outcomes import infer_outcomes
+from ..inference.spellings import infer_spellings
+from ..notations import logs
+from ..notations.records import SIZE
+from ..notations.tables import header_of
+from ..rows.plain import NOT_PLAIN
+from ..vocabulary import UNITS
+from . import coverage
+from .assembly import assembled
+from .excerpt import Excerpt
+from .scan import NeedsGeneralReaderError, Scan, require
+from .selection import Selection
+from .timeline import timeline_of
+
+HEAD_RECORDS: Final = 200
+"""The number of records from which the timestamp fields are guessed, before the whole file is scanned."""
+
+
+def try_reading(path: str, data: bytes, format: str, options: Options) -> History | None:
+    """Return the history, or None if the file needs the general reader, which also reports all errors."""
+    with suppress(NeedsGeneralReaderError, *NOT_PLAIN):
+        return read(path, data, format, options)
+    return None
+
+
+def read(path: str, data: bytes, format: str, options: Options) -> History:
+    """Return the history. Raises NeedsGeneralReaderError, or one of `NOT_PLAIN`."""
+    draft, history = _as_recorded(path, data, format, options)
+    require_time(len(history))
+    infer_answers(draft, history)
+    return apply(draft.reading(), history)
+
+
+def _as_recorded(path: str, data: bytes, format: str, options: Options) -> tuple[Draft, History]:
+    """Follow the steps of `infer` up to the responses, which are then inferred from all operations."""
+    delimiter = _delimiter_of(data)
+    guess = _guess_layout(path, format, Scan(data, delimiter, {}, HEAD_RECORDS), options)
+    scan = Scan(data, delimiter, _timestamp_units(guess))
+    timeline = timeline_of(scan, guess, format)
+    selection = Selection(scan, timeline, guess)
+    excerpt = Excerpt(path, format, scan, selection.rows(), timeline)
+
+    draft = Draft(options, Reading(records=len(scan)))
+    infer_layout(draft, excerpt)
+    layout = draft.reading()
+    require((layout.fields, layout.invocations) == (guess.fields, guess.invocations), "the layout changes")
+    require(layout.units == guess.units, "the time unit changes")
+    places = sorted(selection.places)
+    coverage.require_same_layout(layout, excerpt, timeline, places)
+
+    infer_fields(draft, excerpt)
+    coverage.require_supported(draft.reading(), excerpt)
+    infer_spellings(draft, excerpt)
+    coverage.require_one_spelling(draft.reading(), scan)
+    coverage.require_exact_times(draft.reading(), excerpt, timeline)
+
+    selection.distinguish(draft.having("outcome", "error"))
+    excerpt = excerpt.with_rows(selection.rows())
+    for field, like in coverage.messages_that_matter(Cells(draft.reading(), excerpt), sorted(selection.places)):
+        selection.add_values(field, like)
+    excerpt = excerpt.with_rows(selection.rows())
+    coverage.require_decided_statuses(Cells(draft.reading(), excerpt), options)
+    infer_outcomes(draft, excerpt)
+    return draft, assembled(draft.reading(), excerpt, timeline, selection)
+
+
+def _delimiter_of(data: bytes) -> str:
+    """The delimiter of a table, or "" for JSON."""
+    beginning = data[:SIZE].decode(errors="ignore")
+    if beginning.lstrip().startswith(("{", "[")):
+        return ""
+    delimiter, header_line = header_of(beginning) or ("", 0)
+    is_csv = delimiter in (",", ";", "\t") and header_line == 0 and not logs.notation_of(beginning)
+    require(is_csv, "neither JSON nor CSV")
+    return delimiter
+
+
+def _guess_layout(path: str, format: str, head: Scan, options: Options) -> Reading:
+    excerpt, draft = Excerpt(path, format, head, range(len(head)), None), Draft(options, Reading())
+    require(not is_request(excerpt.records[0]), "an etcd report")
+    infer_layout(draft, excerpt)
+    coverage.require_supported(draft.reading(), excerpt)
+    return draft.reading()
+
+
+def _timestamp_units(reading: Reading) -> dict[str, int]:
+    """The nanoseconds per unit of each timestamp field. An index is scanned like a timestamp."""
+    meanings = ("time", "index") if reading.invocations else ("call", "return")
+    return {field: UNITS[reading.units.get(each, "ns")] for each in meanings for field in reading.fields.get(each, ())}

@@ -1,0 +1,109 @@
+"""Selects a sample from which the inference draws the same conclusions as from the whole file.
+
+Operations have the same *shape* if their names and statuses are equal, and their other cells are of the same
+categories. `write 7 ok` and `write 8 ok` have one shape; `write 8 timeout` and `write null ok` each have another.
+The sample has an operation of every shape, wherever it is in the file.
+"""
+
+from array import array
+from collections.abc import Iterable
+from typing import Final
+
+from ...column_functions import grouped, kinds, picked, rows_with, scatter
+from ...reading import Reading
+from ..field_names import suggested
+from ..inference.events import SAMPLE
+from ..inference.sample import FIRST_OF_KIND, RARE_VALUES
+from .scan import Scan, require, row_numbers
+from .timeline import Timeline
+
+MAX_RECORDS: Final = 5_000
+MAX_SHARE: Final = 0.25
+"""A sample that exceeds both limits saves too little time."""
+_SPARE_VALUES: Final = 10
+"""A few different cells may be one value, as null and a missing field are."""
+
+
+class Selection:
+    """The sampled operations, by their places in the timeline.
+
+    Attributes:
+        places: The places of the sample.
+        shapes: The shape of each operation, numbered from 0.
+        examples: The first place of each shape.
+        literal_fields: The fields whose values are equal within each shape.
+    """
+
+    def __init__(self, scan: Scan, timeline: Timeline, reading: Reading) -> None:
+        self._scan, self._timeline = scan, timeline
+        self._all_places = row_numbers(len(timeline.invoked))
+        self.literal_fields = {*reading.fields["f"], *reading.fields.get("type", ())}
+        of_records = self._record_shapes()
+        columns = [timeline.at_invocation(of_records)]
+        if reading.invocations:
+            columns.append(picked(of_records, timeline.completions))
+        self.shapes, self.examples = kinds(*columns)
+        self.places = {*self.examples}
+        self._add_rows(self._layout_rows())
+        self._add_first_of_each_name(reading)
+        for field in scan.cells.keys() - scan.times.keys() - self.literal_fields:
+            self._add_rare_values(field)
+
+    def rows(self) -> list[int]:
+        """The rows of the sample, including all records that are no operations."""
+        timeline, places = self._timeline, array("i", self.places)
+        rows = {*picked(timeline.invocations, places), *picked(timeline.completions, places), *timeline.other_rows}
+        require(len(rows) <= max(MAX_RECORDS, MAX_SHARE * len(self._scan)), "too many different records")
+        return sorted(rows)
+
+    def distinguish(self, fields: Iterable[str]) -> None:
+        """Split the shapes by the values of these fields, and of the fields inside them."""
+        scan, timeline = self._scan, self._timeline
+        for name in {name for field in fields for name in (field, *scan.inside(field))} & scan.cells.keys():
+            cells = timeline.at_invocation(scan.cells[name]), timeline.at_completion(scan.cells[name])
+            self.shapes, self.examples = kinds(self.shapes, *cells)
+            self.literal_fields.add(name)
+        self.places.update(self.examples)
+
+    def add_values(self, field: str, like: Iterable[int]) -> None:
+        """Add each value that the field has in operations with the shapes of these places."""
+        places = rows_with(self.shapes, {self.shapes[place] for place in like})
+        names = {field, *self._scan.inside(field)} & self._scan.cells.keys()
+        columns = [self.shapes, *(self._timeline.at_completion(self._scan.cells[name]) for name in names)]
+        self.places.update(picked(places, kinds(*(picked(column, places) for column in columns))[1]))
+
+    def _record_shapes(self) -> "array[int]":
+        scan = self._scan
+        as_they_are = self.literal_fields | scan.times.keys()
+        columns = (
+            cells if name in as_they_are else picked(scan.categories, cells) for name, cells in scan.cells.items()
+        )
+        return kinds(*columns)[0]
+
+    def _layout_rows(self) -> list[int]:
+        """The first records, the extreme times, and each value of the fields that may hold names or remarks."""
+        scan, timeline = self._scan, self._timeline
+        rows = [*range(min(len(scan), SAMPLE + len(timeline.other_rows))), *scan.extreme_rows, *timeline.unsorted_rows]
+        for field in scan.cells.keys() - scan.times.keys() - self.literal_fields:
+            if suggested(field).keys() & {"f", "remark"}:
+                rows += kinds(scan.cells[field])[1]
+        return rows
+
+    def _add_rows(self, rows: Iterable[int]) -> None:
+        for column in (self._timeline.invocations, self._timeline.completions):
+            self.places.update(rows_with(column, {*rows}))
+
+    def _add_first_of_each_name(self, reading: Reading) -> None:
+        """Mirrors `Sample`."""
+        names, first = kinds(*(self._timeline.at_invocation(self._scan.cells[field]) for field in reading.fields["f"]))
+        places, ends = grouped(names, len(first))
+        for begin, end in zip((0, *ends), ends, strict=False):
+            self.places.update(places[begin : min(end, begin + FIRST_OF_KIND)])
+
+    def _add_rare_values(self, field: str) -> None:
+        """Mirrors `Sample`, which takes the last occurrence of each of the first distinct values."""
+        numbers, first = kinds(self._timeline.at_completion(self._scan.cells[field]))
+        last = first[:]
+        scatter(last, numbers, self._all_places)
+        count = RARE_VALUES + _SPARE_VALUES
+        self.places.update(first[:count], last[:count])

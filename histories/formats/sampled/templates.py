@@ -1,0 +1,142 @@
+"""Applies a field mapping to all operations of a scan, by applying it to one example of each shape.
+
+The example's ordinary values are replaced by placeholders first. The general reader then turns the record
+`op=cas old=<old> new=<new> ok=true` into the *templates* `input=(<old>, <new>)` and `output=True`, which are filled
+from the columns. The rules of the mapping therefore exist only once.
+"""
+
+from array import array
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from itertools import repeat
+from typing import Any, Final
+
+from ...column_functions import kinds, picked, rows_with, scatter
+from ...columns import NO_TIME, numbered
+from ...operation import Value
+from ...reading import Reading
+from ...value import to_value
+from ..application.cells import Cells
+from ..application.layout import Layout
+from ..application.operations import operation_fields
+from ..notations.lines import Record
+from ..rows.table import Table
+from .excerpt import Excerpt
+from .scan import ABSENT, Scan, is_special, require, row_numbers
+from .selection import Selection
+from .timeline import Timeline
+
+VALUE_COLUMNS: Final = ("f", "key", "input", "output", "node", "error")
+
+
+class _Placeholder(str):
+    """The name of a field, in place of its value in an invocation. As a string, it passes for any value."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}({str.__repr__(self)})"
+
+
+class _CompletionPlaceholder(_Placeholder):
+    """The same in a completion event."""
+
+    __slots__ = ()
+
+
+def templates_of(
+    reading: Reading, excerpt: Excerpt, timeline: Timeline, selection: Selection
+) -> dict[str, Sequence[Any]]:
+    """For each field of an operation, its template for each shape. `stated` marks outputs from a field of their own."""
+    record_in = dict(zip(excerpt.rows, excerpt.records, strict=True))
+    records, layout = list[Record](), Layout()
+    for place in selection.examples:
+        first, last, end = timeline.invocations[place], timeline.completions[place], timeline.completed[place]
+        layout.asked.append(len(records))
+        records.append(_with_placeholders(record_in[first], _Placeholder, selection.literal_fields))
+        if last != first:
+            records.append(_with_placeholders(record_in[last], _CompletionPlaceholder, selection.literal_fields))
+        layout.answered.append(None if reading.invocations and last == first else len(records) - 1)
+        layout.invoked.append(timeline.invoked[place])
+        layout.completed.append(None if end == NO_TIME else end)
+    table = Table(excerpt.source, records, excerpt.format)
+    used = (field for meaning, fields in reading.fields.items() if meaning != "none" for field in fields)
+    require(all(field in table for field in used), "a field that no operation has")
+    cells = Cells(reading, table, layout)
+    return operation_fields(cells, ()) | {"stated": [each is not None for each in cells.answered("output")]}
+
+
+def filled(
+    templates: Mapping[str, Sequence[Any]], shapes: "array[int]", scan: Scan, timeline: Timeline
+) -> "tuple[dict[str, array[int]], list[Value]]":
+    """The `VALUE_COLUMNS` of all operations, and the values that their numbers stand for."""
+    filler = _Filler(scan, timeline, shapes)
+    columns = {name: filler.column(templates[name]) for name in VALUE_COLUMNS}
+    # Only the cells in use are decoded, and not those of fields such as request ids.
+    is_used = array("B", [0]) * len(filler.values)
+    is_used[ABSENT] = True
+    for column in columns.values():
+        scatter(is_used, column, True)
+    used, renumbered = rows_with(is_used, {True}), array("i", [0]) * len(is_used)
+    scatter(renumbered, used, row_numbers(len(used)))
+    scanned = bisect_left(used, len(scan.types))
+    values = scan.values(used[:scanned])
+    values += map(filler.values.__getitem__, used[scanned:])
+    return {name: picked(renumbered, columns.pop(name)) for name in VALUE_COLUMNS}, values
+
+
+class _Filler:
+    """Fills templates with cell numbers. Constants and tuples get new numbers, after those of the scan."""
+
+    def __init__(self, scan: Scan, timeline: Timeline, shapes: "array[int]") -> None:
+        self._scan, self._timeline, self._shapes = scan, timeline, shapes
+        self.values: list[Value] = [None] * len(scan.types)
+        self._numbers: dict[Any, int] = {None: ABSENT}
+
+    def column(self, templates: Sequence[Any]) -> "array[int]":
+        constants = [None if [*_placeholders_in(each)] else to_value(each) for each in templates]
+        column = picked(numbered(constants, self.values, self._numbers), self._shapes)
+        alike = defaultdict(set)
+        for shape, template in enumerate(templates):
+            if [*_placeholders_in(template)]:
+                alike[repr(template)].add(shape)
+        for shapes in alike.values():
+            places = rows_with(self._shapes, shapes)
+            scatter(column, places, self._cells(templates[min(shapes)], places))
+        return column
+
+    def _cells(self, template: Any, places: "array[int]") -> "array[int]":
+        if isinstance(template, _Placeholder):
+            is_completion = isinstance(template, _CompletionPlaceholder)
+            rows = self._timeline.completions if is_completion else self._timeline.invocations
+            return picked(self._scan.column(template), picked(rows, places))
+        combination, first = kinds(*(self._cells(each, places) for each in _placeholders_in(template)))
+        tuples = [*self._instances(template, picked(places, first))]
+        return picked(numbered(tuples, self.values, self._numbers), combination)
+
+    def _instances(self, template: Any, places: "array[int]") -> Iterable[Any]:
+        if isinstance(template, _Placeholder):
+            return self._scan.values(self._cells(template, places))
+        if type(template) is tuple and template:
+            return zip(*(self._instances(part, places) for part in template), strict=True)
+        return repeat(template, len(places))
+
+
+def _with_placeholders(record: Record, kind: type[_Placeholder], literal: Container[str], prefix: str = "") -> Record:
+    replaced: Record = {}
+    for name, value in record.items():
+        if type(value) is dict:
+            replaced[name] = _with_placeholders(value, kind, literal, f"{prefix}{name}.")
+        else:
+            stays = prefix + name in literal or is_special(to_value(value))
+            replaced[name] = value if stays else kind(prefix + name)
+    return replaced
+
+
+def _placeholders_in(template: Any) -> Iterator[_Placeholder]:
+    if isinstance(template, _Placeholder):
+        yield template
+    elif type(template) is tuple:
+        for part in template:
+            yield from _placeholders_in(part)
