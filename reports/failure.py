@@ -153,6 +153,8 @@ def cause(run: Graded) -> str:
     record = run.record
     if sign := first_sign(run):
         return sign.cause
+    if "unclear-response" in record.doubts:
+        return f"unknown: {record.reason_code.replace('-', ' ')}"
     if record.grade == "unknown" and "lost-assertions" in record.doubts:
         return f"unknown: {legacy.first_clause(record.sentence)}"
     return "" if record.grade == "valid" else f"{record.grade}: {alike(legacy.without_errors(record.sentence))}"

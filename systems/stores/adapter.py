@@ -55,7 +55,7 @@ class StoreAdapter(Database):
                 path.write_text(self._text(content, site))
 
     def commands(self, site: Site) -> list[list[str]]:
-        command, joining = self.command[site.group], self._join_arguments(site)
+        command, joining = self.command[site.group], self._join_arguments(site, quotes_paths=True)
         if isinstance(command, str):
             line = Fields(self.settings, site, quotes_paths=True, join=joining).fill(command)
         else:
@@ -97,15 +97,17 @@ class StoreAdapter(Database):
         channel = TcpChannel if isinstance(self.client, TcpProtocol) else CommandChannel
         return channel(self.client, self.settings, site, subject or site)
 
-    def _join_arguments(self, site: Site) -> str:
+    def _join_arguments(self, site: Site, *, quotes_paths: bool = False) -> str:
         """A restarted server is a member already, and must start even while the first server is down."""
         if site.is_restart:
             return ""
         is_first = site.servers(site.group)[0].name == site.name
-        return self._text(self.bootstrap if is_first else self.join, site)
+        return self._text(self.bootstrap if is_first else self.join, site, quotes_paths=quotes_paths)
 
-    def _text(self, text: Text, site: Site, join: str = "") -> str:
-        return Fields(self.settings, site, join=join).fill(text) if isinstance(text, str) else str(text(site))
+    def _text(self, text: Text, site: Site, join: str = "", *, quotes_paths: bool = False) -> str:
+        if not isinstance(text, str):
+            return str(text(site))
+        return Fields(self.settings, site, quotes_paths=quotes_paths, join=join).fill(text)
 
 
 class StoreAdapterWithRoles(StoreAdapter):

@@ -1,7 +1,6 @@
 """Format fields such as `{address}` and `{peers}` in commands, files and requests."""
 
 import re
-import shlex
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
@@ -12,6 +11,7 @@ from typing import Final
 from splitbrain.errors import UsageError
 
 from ..database import Site
+from .quoting import masked, unmasked
 
 OF_SITE: Final = ("name", "number", "address", "port", "endpoint", "directory", "group")
 OF_ONE_SERVER: Final = (*OF_SITE, "index", "member", "count", "here")
@@ -39,11 +39,12 @@ class Fields:
         self._extra = extra
 
     def fill(self, template: str) -> str:
-        return _format_string(template).format_map(self)
+        text = _format_string(template).format_map(self)
+        return unmasked(text) if self._quotes_paths else text
 
     def __getitem__(self, name: str) -> object:
         value = self._extra[name] if name in self._extra else self._value(name)
-        return shlex.quote(str(value)) if self._quotes_paths and isinstance(value, Path) else value
+        return masked(value) if self._quotes_paths and isinstance(value, Path) else value
 
     def __getattr__(self, name: str) -> object:
         """For `{first.address}`."""

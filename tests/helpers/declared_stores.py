@@ -1,6 +1,7 @@
 """Real servers as declared stores: `splitbrain run tests/helpers/declared_stores.py:etcd`. All of them are correct."""
 
 import json
+import re
 from base64 import b64decode, b64encode
 from typing import Any
 
@@ -36,6 +37,22 @@ etcd = store(
     port=2379,
     peer="{name}=http://{address}:2380",
     client=ETCD_CLIENT,
+)
+
+memcached = store(
+    "memcached --listen {address} --port {port} --udp-port 0 --threads 2 --user root",
+    port=11211,
+    servers=1,
+    durable=False,
+    client=Lines(
+        write=lambda op: f"set {op.key} 0 0 {len(op.value)}\r\n{op.value}",
+        read="get {key}",
+        newline="\r\n",
+        until=re.compile(r"(STORED|END|ERROR.*)\r\n"),
+        ok="STORED",
+        value=re.compile(r"\n(\S+)\r\nEND"),
+        missing=re.compile("^END"),
+    ),
 )
 
 SWAP = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"

@@ -14,6 +14,7 @@ PORT = 7000
 DECLINED_SHARE = 0.1
 HEALTHY_REQUESTS = 30
 RECOVERY_SECONDS = 6
+LAG_SECONDS = 20
 BEHAVIORS = ("correct", "drops-writes", "empties-values", "corrupts-values", "recovers-late")
 
 # Each style has its framing, and its responses to: a new key, an overwrite, a declined write, a hit, a miss and a
@@ -83,12 +84,16 @@ class Store:
         self.unavailable_keys: set[str] = set()
         self.damaged_keys: set[str] = set()
         self.has_exposed_loss = False
+        self.has_declined = False
         self.count = 0
+        self.started = time.monotonic()
 
     def respond(self, key: str, value: str = "") -> str:
         """Write the value, or read the key if there is none."""
         self.count += 1
-        is_declined = self.random.random() < DECLINED_SHARE or key in self.unavailable_keys
+        if self.behavior == "lags" and not value and time.monotonic() < self.started + LAG_SECONDS:
+            return self.responses["miss"]
+        self.has_declined = is_declined = self.random.random() < DECLINED_SHARE or key in self.unavailable_keys
         name = self.write(key, value, is_declined) if value else self.read(key, is_declined)
         value = value or self.data.get(key, "")
         response = self.responses[name].replace("$K", key).replace("$N", str(self.count))
@@ -117,7 +122,7 @@ class Store:
 
 def serve(address: str, style: str, behavior: str, seed: str) -> None:
     """Each request has a word such as `/x` or `/x/7`. After a restart, the key x is unavailable for a while."""
-    store, started = Store(style, behavior, int(seed)), time.monotonic()
+    store = Store(style, behavior, int(seed))
     if os.path.exists("log"):
         with open("log") as log:
             store.data = dict(line.rstrip("\n").split("=") for line in log)
@@ -128,7 +133,7 @@ def serve(address: str, style: str, behavior: str, seed: str) -> None:
                 paths = [word for word in link.recv(65536).decode().split() if word.startswith("/")]
                 if not paths:
                     continue
-                if time.monotonic() > started + RECOVERY_SECONDS:
+                if time.monotonic() > store.started + RECOVERY_SECONDS:
                     store.unavailable_keys.clear()
                 key, *value = paths[0][1:].split("/")
                 response = store.respond(key, *value)

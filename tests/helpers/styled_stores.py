@@ -8,12 +8,16 @@ from typing import Any
 
 from styled_server import PORT
 
-from splitbrain import Command, Http, Lines, Redis, Site, System, Unknown, store
+from splitbrain import Command, Http, Lines, Process, Redis, Site, System, Unknown, store
 
 REQUESTS = {"write": "PUT /{key}/{value}", "read": "GET /{key}", "keep_alive": False}
 CLI = (
     "bash -c 'exec 3<>/dev/tcp/{address}/{port} || exit 2; echo $0 >&3; read -r code text <&3 || exit 2; "
     """echo "$text"; exit $code'"""
+)
+RELAY = (
+    "bash -c 'while read -r request; do "
+    """exec 3<>/dev/tcp/{address}/{port} && echo $request >&3 && read -r text <&3 || text=ERR; echo "=> $text"; done'"""
 )
 http, redis, lines = (partial(client, **REQUESTS) for client in (Http, Redis, Lines))
 command = partial(Command, write=CLI + " /{key}/{value}", read=CLI + " /{key}")
@@ -74,6 +78,12 @@ CLIENTS: dict[str, tuple[Any, dict[str, Any]]] = {
     "kvctl": (
         command(missing="not found"),
         {"ok": "Wrote {key}", "missing": ("key {key} not found", ""), "value": "{value}"},
+    ),
+    "words/process": (
+        Process(
+            command=RELAY, marker="=>", write="/{key}/{value}", read="/{key}", value="VALUE {value}", missing="404"
+        ),
+        {"ok": "OK", "missing": ("404 key not found", re.compile("^VALUE$"))},
     ),
     "words/class": (WordsClient, {}),
 }

@@ -14,8 +14,7 @@ A witness alone is not enough, because a write that gets `200 leadership lost` m
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from itertools import dropwhile
+from dataclasses import dataclass, replace
 from math import inf
 from typing import Final, TypeVar
 
@@ -28,12 +27,12 @@ from .forms import Form, form_of
 
 T = TypeVar("T")
 
-SUBGROUP_SHARE: Final = 2 / 3
-"""A server or a kind of request has its own usual form if this share of its responses has it."""
-STATUS_CODES: Final = frozenset(map(str, (0, 1, *range(200, 600))))
-"""A number that usually has one of these values may be a status code, as in `{"ok": 1}`."""
-MAX_WITNESSED_CODES: Final = 3
-"""A number with more witnessed values is a version or a length."""
+CLEAR_MAJORITY: Final = 2 / 3
+LARGE_SAMPLE: Final = 10
+"""A clear majority of this many responses is no coincidence."""
+USUAL_STATUS_CODES: Final = frozenset({"0", "1", "200", "201", "404", "409"})
+MAX_STATUS_CODES: Final = 5
+"""A number with more values is a version or a length."""
 
 
 def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
@@ -68,7 +67,7 @@ class _Sample:
     variables: tuple[str, ...]
     is_witness: bool
     is_fault_free: bool
-    is_new_key: bool
+    is_new_key: bool | None
 
 
 class _Facts:
@@ -97,12 +96,19 @@ class _Facts:
             variables,
             is_witness=self._is_witness(exchange, operation),
             is_fault_free=(operation.completed or 0) <= self._faults_start or operation.invoked >= self._faults_end,
-            is_new_key=not any(each.precedes(operation) for each in self._writes[operation.key]),
+            is_new_key=self._is_new_key(operation),
         )
 
     def is_miss_with_value(self, exchange: Exchange) -> bool:
         """With `missing="404"`, the response `404` has two meanings once that value is written to the key."""
         return exchange.meaning == "missing" and self._has_written_value(exchange)
+
+    def _is_new_key(self, operation: Operation) -> bool | None:
+        """Return None if it depends on the order of concurrent writes."""
+        writes = self._writes[operation.key]
+        if all(operation.precedes(each) for each in writes if each is not operation):
+            return True
+        return False if any(each.precedes(operation) for each in writes) else None
 
     def _has_written_value(self, exchange: Exchange) -> bool:
         return exchange.value.partition("_")[0] in self._written[self._operations[exchange.operation].key]
@@ -132,14 +138,17 @@ def _purpose(sample: _Sample) -> Hashable:
 
 def _confirmed(samples: Sequence[_Sample]) -> Iterator[_Sample]:
     """A store may have several usual forms, such as `created` and `updated`, or `committed` and `forwarded`."""
+    meaning = samples[0].exchange.meaning
+    if meaning not in ("value", "not_leader"):  # Their numbers are values, lengths and servers.
+        samples = [each for alike in _grouped(samples, lambda each: each.form) for each in _with_status_codes(alike)]
     yield from _with_usual_form(samples)
-    if samples[0].exchange.meaning not in ("ok", "value"):
+    if meaning not in ("ok", "value"):
         return
     by_request = _grouped(samples, lambda each: (each.exchange.kind, each.is_new_key))
     by_server = _grouped(samples, lambda each: each.exchange.server)
     for subgroup in (*by_request, *by_server):
         usual = _with_usual_form(subgroup)
-        if len(usual) >= SUBGROUP_SHARE * len(subgroup):
+        if len(usual) == len(subgroup) or len(usual) >= max(LARGE_SAMPLE, CLEAR_MAJORITY * len(subgroup)):
             yield from usual
 
 
@@ -148,33 +157,37 @@ def _with_usual_form(samples: Sequence[_Sample]) -> list[_Sample]:
     witnessed_forms = {each.form for each in witnesses}
     # Most writes are overwritten before anybody reads them, so all acknowledgements are counted.
     counted = samples if samples[0].exchange.meaning == "ok" else witnesses
-    counted = [each for each in counted if each.is_fault_free] or counted
-    forms = Counter(each.form for each in counted if each.form in witnessed_forms)
-    if not forms:
+    fault_free = Counter(each.form for each in counted if each.is_fault_free)
+    whole_run = Counter(each.form for each in counted if each.form in witnessed_forms)
+    if not whole_run:
         return []
-    [(form, _)] = forms.most_common(1)
-    usual = [each for each in samples if each.form == form]
-    if samples[0].exchange.meaning in ("value", "not_leader"):  # Their numbers are values, lengths and servers.
-        return usual
-    columns = zip(*(each.variables for each in counted if each.form == form), strict=True)
-    for position, column in enumerate(columns):
-        [(code, count)] = Counter(column).most_common(1)
-        if code in STATUS_CODES and 2 * count > len(column):
-            usual = _without_other_codes(usual, position, code)
-    return usual
+    form = max(whole_run, key=lambda form: (fault_free[form] > CLEAR_MAJORITY * fault_free.total(), whole_run[form]))
+    if fault_free and form not in fault_free:
+        return []
+    return [each for each in samples if each.form == form]
 
 
-def _without_other_codes(samples: list[_Sample], position: int, usual_code: str) -> list[_Sample]:
-    """Separate `{"ok": 0}` from `{"ok": 1}`, but not `{"term": 2}` from `{"term": 1}`: a term never changes back."""
-    witnessed = {each.variables[position] for each in samples if each.is_witness}
-    if len(witnessed) > MAX_WITNESSED_CODES:
-        return samples
-    changed_back = any(
-        usual_code in dropwhile(usual_code.__eq__, (each.variables[position] for each in of_server))
-        for of_server in _grouped(samples, lambda each: each.exchange.server)
-    )
-    accepted = {usual_code} if changed_back else {usual_code, *witnessed}
-    return [each for each in samples if each.variables[position] in accepted]
+def _with_status_codes(alike: Sequence[_Sample]) -> list[_Sample]:
+    """Split samples of one form by the numbers that may be status codes, so that `{"ok": 0}` is not `{"ok": 1}`."""
+    positions = [position for position in range(len(alike[0].variables)) if _may_be_status_code(alike, position)]
+    return [
+        replace(each, form=each.form._replace(codes=tuple(each.variables[position] for position in positions)))
+        for each in alike
+    ]
+
+
+def _may_be_status_code(alike: Sequence[_Sample], position: int) -> bool:
+    """A code has few values. So has an election term, but that starts at 1, only grows, and has witnesses."""
+    values = {each.variables[position] for each in alike}
+    is_echo = all(each.variables[position] == each.exchange.value for each in alike)
+    if is_echo or len(values) > MAX_STATUS_CODES or values.isdisjoint(USUAL_STATUS_CODES):
+        return False
+    witnessed = {each.variables[position] for each in alike if each.is_witness}
+    if min(values) != "1" or values != witnessed:
+        return True
+    by_server = _grouped(alike, lambda each: each.exchange.server)
+    sequences = ([each.variables[position] for each in samples] for samples in by_server)
+    return any(sequence != sorted(sequence) for sequence in sequences)
 
 
 def _grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> Iterable[list[T]]:

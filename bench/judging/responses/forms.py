@@ -19,6 +19,8 @@ class Form(NamedTuple):
     is_error: bool
     status: int | None
     text: str
+    codes: tuple[str, ...] = ()
+    """The variables that may be status codes. Only a comparison of many responses shows them."""
 
 
 def form_of(exchange: Exchange) -> tuple[Form, tuple[str, ...]]:

@@ -31,7 +31,7 @@ def about_guess(guess: Exchange) -> ResponseQuestion:
     elif (guess.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR:
         confirmation = f"add {guess.status} or a function to `{guess.meaning}`"
     else:
-        confirmation = f"add {_pattern_for(guess)} to `{guess.meaning}`"
+        confirmation = f"list {_pattern_for(guess)} in `{guess.meaning}`, beside the usual response"
     denial = f"pass unknown={guess.status if guess.status == HTTPStatus.ACCEPTED else _pattern_for(guess)}"
     if guess.meaning == "ok" and not guess.text:
         denial = "pass the usual response as `ok`"
@@ -43,7 +43,7 @@ def about_guess(guess: Exchange) -> ResponseQuestion:
 
 
 def about_reads(reads: Sequence[Exchange]) -> ResponseQuestion:
-    read = reads[0]
+    read = reads[-1]
     pattern = _pattern_for(read)
     advice = []
     if is_readable(read.text):

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.verdict import Verdict
+from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.reports.record import RunRecord
 
 from ..played import Played
@@ -13,6 +13,10 @@ from ..played import Played
 def with_responses(record: RunRecord, played: Played, verdicts: Sequence[Verdict]) -> RunRecord:
     """A question makes the run inconclusive. If the run failed or was interrupted, it becomes a warning."""
     question = played.question
+    if question is not None and _only_lacks_reads(record, played, verdicts):
+        warning = f"liveness was not confirmed: {record.liveness.sentence}"
+        liveness = replace(record.liveness, promised=False)
+        record = replace(record, grade="unknown", liveness=liveness, warnings=(warning, *record.warnings))
     if question is not None and record.grade not in ("invalid", "crashed", "interrupted"):
         return replace(
             record,
@@ -30,3 +34,13 @@ def with_responses(record: RunRecord, played: Played, verdicts: Sequence[Verdict
         responses=tuple(each for each in played.summary.exchanges if each.operation in operations),
         warnings=record.warnings if question is None else (question.sentence, *record.warnings),
     )
+
+
+def _only_lacks_reads(record: RunRecord, played: Played, verdicts: Sequence[Verdict]) -> bool:
+    """Whether liveness alone failed, while the store was sending unrecognized responses that may have been results."""
+    has_other_failure = record.findings or any(verdict.validity is Validity.INVALID for verdict in verdicts)
+    if record.grade != "invalid" or has_other_failure or played.question is None or record.liveness.since is None:
+        return False
+    exchange = played.question.exchange
+    is_after_faults = played.history.operations[exchange.operation].invoked >= record.liveness.since
+    return exchange.meaning == "unrecognized" and is_after_faults

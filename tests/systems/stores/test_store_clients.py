@@ -170,6 +170,44 @@ def test_a_closed_connection_or_one_with_surplus_data_is_not_reused(first: Any) 
     assert [client("read"), client("read")] == [1, 3]
 
 
+def test_a_connection_is_not_reused_after_a_timeout() -> None:
+    """The late response may still be in flight, and would be taken for that of the next request."""
+    servers = Servers(n1=[[], b"2\n"])
+    client = Client(LINES, servers)
+    assert [client("read"), client("read")] == [Unknown, 2]
+    assert servers.connections == 2
+
+
+@pytest.mark.parametrize(
+    ("protocol", "f", "response", "meaning", "certainty"),
+    [
+        (HTTP, "write", http(202), "unknown", "certain"),
+        (replace(HTTP, ok=202), "write", http(202), "ok", "certain"),
+        (replace(HTTP, ok="OK"), "write", http(202, "OK"), "ok", "ambiguous"),
+        (HTTP, "write", http(200, "busy"), "ok", "guess"),
+        (replace(HTTP, unknown="busy"), "write", http(200, "busy"), "unknown", "certain"),
+        (replace(HTTP, unknown=""), "write", http(204), "ok", "certain"),
+        (replace(HTTP, unknown=""), "read", http(200), "unknown", "certain"),
+        (replace(HTTP, ok="success"), "write", http(200, '{"success":false}'), "unknown", "certain"),
+        (replace(LINES, ok="STORED"), "write", b"NOT_STORED\n", "unknown", "certain"),
+        (replace(LINES, ok="STORED"), "write", b"STORED locally\n", "ok", "guess"),
+        (LINES, "write", b"OK follower\n", "not_leader", "ambiguous"),
+        (replace(LINES, not_leader="leader"), "write", b"not leader\n", "not_leader", "certain"),
+        (HTTP, "read", http(200), "unrecognized", "certain"),
+        (replace(HTTP, value="v"), "read", http(200, '{"v": null}'), "unrecognized", "certain"),
+        (replace(HTTP, missing="not found"), "read", http(503, "not found"), "missing", "guess"),
+        (replace(LINES, value="VALUE {value}", missing="404"), "read", b"VALUE 404\n", "value", "certain"),
+        (replace(LINES, value="VALUE {value}"), "read", b"BUSY\n", "unknown", "certain"),
+        (replace(LINES, value="VALUE {value}"), "read", b"null\n", "unrecognized", "certain"),
+        (replace(LINES, value="VALUE {value}"), "read", b"ERR value 3 locked\n", "value", "guess"),
+    ],
+)
+def test_recorded_meaning(protocol: Any, f: str, response: bytes, meaning: str, certainty: str) -> None:
+    client = Client(protocol, Servers(n1=[response]))
+    client(f, 7)
+    assert [(each.meaning, each.certainty) for each in client.connection.store_exchanges] == [(meaning, certainty)]
+
+
 def test_json_requests_and_session_fields() -> None:
     protocol = replace(HTTP, append='POST /a {"k": "{key}", "v": {"s": "{value}"}}', headers={"X-Seq": "{sequence}"})
     servers = Servers(n1=[http(200, "1_2_"), http(200)])

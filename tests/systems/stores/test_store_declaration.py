@@ -24,6 +24,10 @@ def adapter(command: Any = "kvd", **more: Any) -> Any:
     [
         ("{name} {number:02} {index} {count}", {}, ["n2", "02", "1", "3"]),
         ("--dir={directory}/db", {}, ["--dir=/my data/n2/db"]),
+        ("'{directory}/a b'", {}, ["/my data/n2/a b"]),
+        ("", {"join": "-c {directory}/a '{directory}/b'"}, ["-c", "/my data/n2/a", "/my data/n2/b"]),
+        ("sh -c 'ls {directory}/a'", {}, ["sh", "-c", "ls '/my data/n2'/a"]),
+        ("sh -c 'ls \"{directory}/a\"'", {}, ["sh", "-c", 'ls ""\'/my data/n2\'"/a"']),
         ("{peers}", {}, ["127.0.0.1:7000,127.0.0.3:7000"]),
         ("{cluster}", {"peer": "{id}", "separator": " ", "fields": {"id": lambda s: 2 * s.number}}, ["2", "4", "6"]),
         ("{first} {first.name}", {}, ["127.0.0.1:7000", "n1"]),

@@ -13,6 +13,8 @@ from styled_stores import CLIENTS, declared
 from traced import needs_tracer
 
 from splitbrain import SECOND, Fault, RunResult, System, UsageError, check, run, verify
+from splitbrain.bench.campaign.counting.tally import Tally
+from splitbrain.bench.campaign.running.row import Row
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -59,6 +61,22 @@ def test_a_question_is_stored_and_fails_a_test_suite(named: Name, tmp_path: Path
     assert check(tmp_path / "run").grade == "unknown"
     with pytest.raises(AssertionError, match="unknown='leader not found'"):
         verify(result.test, runs_dir=tmp_path)
+
+
+def test_a_campaign_does_not_allow_for_an_unrecognized_read(named: Name) -> None:
+    record = run(named(declared("consul", "empties-values", 1)), seed=1, clients=1, **FAULT_FREE).record
+    assert record.reason_code == "unrecognized-read"
+    assert 'missing=(404, "")' in record.sentence
+    tally, test = Tally(), {"system": "store", "workload": "read_write", "faults": "none"}
+    for seed in range(20):
+        tally.add(Row(number=seed, seed=seed, grade="valid", **test))
+    tally.add(Row(number=20, seed=20, grade=record.grade, doubts=record.doubts, reason_code=record.reason_code, **test))
+    assert [group.is_inconclusive for group in tally.groups.values()] == [False]
+
+
+def test_the_warm_up_waits_for_a_store_with_stale_reads(named: Name) -> None:
+    result = run(named(declared("consul", "lags", 1)), workload="stale_reads", seed=1, **FAULT_FREE)
+    assert result.grade == "valid"
 
 
 def test_a_counterexample_has_its_raw_responses_and_no_guess(named: Name) -> None:
