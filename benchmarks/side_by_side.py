@@ -35,15 +35,16 @@ def command_of(python: str, system: str, options: dict[str, object]) -> list[str
     if system not in OF_TUTORIAL:
         return ["env", "PYTHONHASHSEED=0", python, "-P", "-c", PROGRAM, json.dumps({"system": system, **options})]
     flags = [*(f"--{name}={value}" for name, value in options.items()), *OF_TUTORIAL[system].split()]
-    return [python, "-m", "splitbrain", "run", "kv/kv.py", "--faults=none", *flags]
+    return [python, "-m", "splitbrain", "run", "kv/kv.py", "--faults=none", "-v", *flags]
 
 
 def work_of(run: Command, folder: Path) -> str:
     """Says what the run has done. The text ends with the hash of its packets."""
-    last = run.output.splitlines()[-1]
-    if not last.startswith("Report: "):
-        return last
-    results = json.loads((folder / last.removeprefix("Report: ")).with_name("results.json").read_text())
+    lines = run.output.splitlines()
+    reports = [line.removeprefix("Report: ") for line in lines if line.startswith("Report: ")]
+    if not reports:
+        return lines[-1]
+    results = json.loads((folder / reports[0]).with_name("results.json").read_text())
     return f"hash {results['record']['event_log'][:8]}"
 
 

@@ -32,6 +32,7 @@ ORDERS = {
             "allowance",
             "keeper",
             "playing",
+            "traced_rerun",
             "run",
             "second_failures",
             "investigation",

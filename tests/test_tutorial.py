@@ -87,4 +87,4 @@ def test_the_bug_of_the_service_is_the_one_that_its_page_names(
     assert run(["new", str(tmp_path), "--kind", "service"]) == 0
     monkeypatch.chdir(tmp_path)
     assert run([*search.split(), "--seed", "1", "-j", "1"]) == 1
-    assert "raised TimeoutError at store.py:47" in capsys.readouterr().out
+    assert "raises TimeoutError at store.py:47" in capsys.readouterr().out

@@ -126,8 +126,9 @@ def command(paths: tuple[str, ...], time: int, memory: int, max_states: int, run
 
 
 def _located(path: str, runs: str) -> str:
-    """The path itself, or the directory of the run if no file has that name."""
-    if path == "-" or os.path.exists(path) or not path.replace("-", "").isalnum():
+    """The path itself, or the directory of the run with this id or report."""
+    may_be_run_id = path != "-" and not os.path.exists(path) and path.replace("-", "").isalnum()
+    if not may_be_run_id and not path.endswith(".html"):
         return path
     from pathlib import Path  # A check of a file does without these modules.
 

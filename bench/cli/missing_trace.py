@@ -14,8 +14,8 @@ from ..directories.directory import explained, read_plan
 from ..directories.names import REPORT
 from ..driving.preparation import Prepared, prepare
 from ..driving.replay_command import replay_command
-from ..inquiry.on_demand import traced_run
 from ..keeper import report_of
+from ..traced_rerun import traced_run
 from ..worlds.choice import kind_of_test
 from .foreign_runs import inspecting
 from .recorded_runs import recorded_here

@@ -90,8 +90,8 @@ def role_change(event: Event) -> str:
 
 
 def _exception(error: str, context: RowContext) -> str:
-    """The verdict has the message of the exception that ended the run, so its row names only the class."""
-    return f"raises {error.split()[0] if error == context.fatal_error else error}"
+    """The verdict has the exception that ended the run, so its row does not repeat it."""
+    return "raises an exception" if error == context.fatal_error else f"raises {error}"
 
 
 def _memory_changes(event: Event, context: RowContext) -> tuple[list[str], list[str]]:
@@ -111,7 +111,7 @@ def _memory_changes(event: Event, context: RowContext) -> tuple[list[str], list[
             key = change.path[-1].removeprefix(".")
             is_data = key in context.keys and change.path[:-1] == context.data_path
             of_keys.append(_change(key if is_data else path_text(change.path), change, 2 * LONGEST_CHANGE))
-        elif not context.is_timestamp(change.after):
+        elif not context.is_timestamp(change.after, event):
             by_variable.setdefault(change.variable, change)
     others = list(by_variable.values())[:MOST_LISTED]
     return of_keys, [_change(path_text(change.path), change, LONGEST_CHANGE) for change in others]

@@ -13,8 +13,8 @@ from ..operation_values import written
 from ..record import Crash
 from .focus import Focus
 from .index import Index, has_content
+from .liveness_events import stall_events
 from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, UNCAUGHT, Change, Conclusions, Event, Json, Key, Trace
-from .stalls import stall_events
 from .values import encode, has_key, is_key, words_in
 
 LAST: Final = 3

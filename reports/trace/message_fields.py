@@ -26,7 +26,7 @@ def message_fields(message: Message, sender: str, receiver: str, event: Event, c
     informative: list[str] = []
     minor: list[str] = []
     for name, value in message.fields.items():
-        if context.is_timestamp(value) or context.is_current_request_id(event, client, name, value):
+        if context.is_timestamp(value, event) or context.is_current_request_id(event, client, name, value):
             continue
         if (is_request and value is None) or (name in _MAELSTROM_IDS and client in context.clients):
             continue

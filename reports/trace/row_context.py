@@ -2,12 +2,11 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+
+from splitbrain.support.units import MILLISECOND, SECOND
 
 from .schema import Event, Function, Json, Trace
 from .values import is_key, words_in
-
-SMALLEST_TIMESTAMP: Final = 1_000_000
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,12 +59,12 @@ class RowContext:
             is_about_state=failure is not None and failure.kind in ("violation", "crash"),
         )
 
-    def is_timestamp(self, value: Json) -> bool:
-        """Return whether the value is a large number that no client wrote or read, or a list of numbers with one."""
+    def is_timestamp(self, value: Json, event: Event) -> bool:
+        """Return whether the value is a time within a second of the event, or a list of numbers that has one."""
         if isinstance(value, list):
-            return all(type(item) in (int, float) for item in value) and any(map(self.is_timestamp, value))
-        is_large = type(value) in (int, float) and abs(value) >= SMALLEST_TIMESTAMP
-        return is_large and not words_in(value) <= self.operation_words
+            return all(type(item) is int for item in value) and any(self.is_timestamp(item, event) for item in value)
+        is_near_clock = type(value) is int and value >= MILLISECOND and abs(value - event.time) <= SECOND
+        return is_near_clock and str(value) not in self.operation_words
 
     def is_current_request_id(self, event: Event, client: str, name: str, value: Json) -> bool:
         """Return whether a field only identifies the client's current operation. An outdated id is worth showing."""

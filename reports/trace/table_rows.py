@@ -8,10 +8,10 @@ from msgspec.structs import replace
 
 from ..story import MOST_ROWS, TableRow
 from .effects import shows_disk
+from .liveness_events import repetition_key
 from .row_context import RowContext
 from .rows import Cells, cells_of
 from .schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Event, Trace
-from .stalls import repetition_key
 
 FEWEST_ROWS: Final = 8
 """A shorter table is filled up with less important events."""
@@ -29,7 +29,7 @@ def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
     groups: dict[Hashable, Group] = {}
     for event in trace.key_events:
         is_mergeable = event.kind in ("drop", "hold", "deliver", "kill", "start", "pause", "resume")
-        content = event.time, event.sender, replace(cells[event.id], place="")
+        content = event.time, event.sender, replace(cells[event.id], place="", fields=())
         groups.setdefault(content if is_mergeable and event.id != trace.failure else event.id, []).append(event)
     best_first = sorted(groups.values(), key=lambda group: (_rank(group, trace), -group[0].id))
     main = _main_groups(best_first, trace, context)
@@ -37,7 +37,7 @@ def table_rows(trace: Trace, context: RowContext) -> tuple[TableRow, ...]:
     return tuple(
         TableRow(
             time=group[0].time,
-            cells=_merged(group, cells[group[0].id]),
+            cells=_merged(group, [cells[event.id] for event in group]),
             kind=group[0].kind,
             is_failure=group[0].id == trace.failure,
             is_minor=group in minor,
@@ -97,7 +97,10 @@ def _rank(group: Group, trace: Trace) -> int:
     return ESSENTIAL if group[0].id == trace.failure else min(event.key.rank for event in group if event.key)
 
 
-def _merged(group: Group, cells: Cells) -> Cells:
+def _merged(group: Group, rows: Sequence[Cells]) -> Cells:
+    """Return one row for all nodes of the group, with the fields that their messages have in common."""
+    common = tuple(field for field in rows[0].fields if all(field in row.fields for row in rows))
+    cells = replace(rows[0], fields=common)
     nodes = list(dict.fromkeys(event.node for event in group))
     if len(nodes) == 1:
         return cells

@@ -11,16 +11,14 @@ import pytest
 from msgspec.structs import replace
 from seed_search import passing
 
-from splitbrain import Test
+from splitbrain import Test, run
 from splitbrain.bench.campaign.running.job import Job, without_result
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.run_output import brief as lines_of
 from splitbrain.bench.cli.series import Series
-from splitbrain.bench.cli.terminal import rows
 from splitbrain.bench.directories.directory import find_run, read_results
 from splitbrain.bench.serving.index import RunIndex
 from splitbrain.reports.legacy import title
-from splitbrain.reports.summary import Line
 from splitbrain.reports.violation import Violation
 
 BUG = ("ping_pong", "--bug", "previous-ping", "--faults", "none")
@@ -58,19 +56,20 @@ def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
     lines = printed(0, "run", system, "--seed", seed)
     assert len(lines) <= 8
     assert "VALID  " in lines[1]
-    assert f"Reproduce: splitbrain run {system} --seed {seed}" in lines[-2]
+    assert f"Reproduce:  splitbrain run {system} --seed {seed}" in lines[-1]
     assert not any("warning" in line for line in lines)
 
 
 @pytest.mark.slow
-def test_a_failure_ends_with_its_verdict_its_command_and_its_report(printed):
+def test_a_failure_ends_with_one_verdict_and_two_commands(printed):
     lines = printed(1, "run", *STALE, "--seed", 4)
     assert len(lines) <= 25
-    assert sum(line.lower().startswith("stale read") for line in lines) == 1
-    assert ["ms", "node", "event"] in map(str.split, lines)
-    assert lines[-4] == "INVALID  not linearizable: stale read on key x"
-    assert printed(1, *shlex.split(lines[-3])[2:], "-q") == [f"{lines[-4]} (raft, bug reads-locally, seed 4)"]
-    assert Path(lines[-1].removeprefix("Report: ")).is_file()
+    assert ["ms", "node", "event", "effect"] in map(str.split, lines)
+    (verdict,) = (line for line in lines if "INVALID" in line)
+    assert re.match(r"INVALID  stale read.* on x: expected ", verdict)
+    inspect, reproduce = (shlex.split(line) for line in lines if "splitbrain " in line)
+    assert printed(1, *reproduce[2:], "-q") == [f"{verdict} (raft, bug reads-locally, seed 4)"]
+    assert Path(inspect[-1], "report.html").is_file()
 
 
 @pytest.mark.slow
@@ -78,8 +77,8 @@ def test_a_shrunk_failure_shows_only_the_smallest_run_in_25_rows(printed, termin
     lines = printed(1, "run", "exactly_once", "--bug", "no-table", "--until-failure", "--seed", 1, "--shrink")
     assert len(lines) <= 25
     smallest = read_results(find_run("latest", Path("runs")) / "smallest")
-    assert lines[1].startswith("INVALID  seed ")
-    assert re.search(rf"Shrunk run: operations \d+ → {smallest.operations},", lines[2])
+    assert sum("INVALID" in line for line in lines) == 1
+    assert re.search(rf"Shrunk from \d+ operations to {smallest.operations}\b", "".join(lines))
     assert sum(line.startswith("\x1b[1;31m> ") for line in lines) == 1
     assert "1 failed in " in lines[-1]
 
@@ -88,31 +87,29 @@ def test_the_verdict_names_the_violation_that_is_shown(printed):
     printed(1, "run", *BUG, "--seed", 1, "--operations", 5)
     results = read_results(find_run("latest", Path("runs")))
     broken = Violation(kind="invariant", found_by="one-vote", sentence="s1 has voted twice")
-    lines = [line.text for line in lines_of(results, replace(results, violation=broken, operations=2), [], [])]
-    assert lines[1] == "invariant one-vote: s1 has voted twice"
-    assert "INVALID  invariant one-vote broken" in lines
+    lines = [line.text for line in lines_of(results, replace(results, violation=broken, operations=2), [], None)]
+    assert "INVALID  invariant one-vote broken: s1 has voted twice" in lines
 
 
 @pytest.mark.slow
-def test_long_evidence_and_many_warnings_are_cut(printed, terminal):
+def test_long_evidence_is_cut_and_every_warning_stays(printed, terminal):
     printed(1, "run", *STALE, "--seed", 4)
     results = read_results(find_run("latest", Path("runs")))
     record = replace(results.record, warnings=("word " * 60,) * 9)
     violation = replace(
         results.violation, key=None, allowed=(), evidence=tuple(f"row {number}" for number in range(200))
     )
-    lines = lines_of(replace(results, record=record, violation=violation), None, [], [Line("Report: r")])
-    assert sum(map(rows, lines)) <= 24
+    lines = lines_of(replace(results, record=record, violation=violation), None, [], None)
     text = "\n".join(line.text for line in lines)
     assert re.search(r"… \d+ more lines in the report", text)
     wrong, contradicted = (results.violation.evidence[place] for place in reversed(violation.crux))
     assert wrong.startswith("> ")
     assert re.match(r"  c\d ", contradicted)
     assert all(f"row {place}\n" in text for place in violation.crux)
-    assert "9 warnings: see the report, or run with -v" in text
+    assert (text.count("  row "), text.count("warning: word")) == (12, 9)
     assert results.record.story.sentences[-1].row.label in text
-    passed = lines_of(replace(results, record=replace(record, grade="valid"), violation=None), None, [], [])
-    assert sum(map(rows, passed)) <= 5
+    passed = lines_of(replace(results, record=replace(record, grade="valid"), violation=None), None, [], None)
+    assert sum(line.text.startswith("warning: ") for line in passed) == 9
 
 
 def test_verbose_has_the_tables_and_a_flag_wins_over_the_environment(printed, monkeypatch):
@@ -149,12 +146,15 @@ def test_an_invariant_is_printed_in_full_once(printed, monkeypatch, columns):
     bug = ("primary_backup", "--bug", "no-backup-ack", "--fail-on", "linearizable")
     lines = printed(1, "run", *bug, "--until-failure", "--seed", 2)
     finding = read_results(find_run("latest", Path("runs"))).record.findings[0]
-    assert sum(finding.sentence in line for line in lines) == 1
+    assert " ".join(" ".join(lines).split()).count(finding.sentence) == 1
 
 
 def test_a_series_ends_with_its_counts(printed):
     lines = printed(0, "run", "ping_pong", "--seed", 1, "--seeds", 10, "--faults", "none")
     assert len(lines) <= 6
+    table = dict(zip(lines[1].split(), lines[2].split(), strict=True))
+    operations = sum(len(run("ping_pong", seed=seed, faults="none").history) for seed in range(1, 11))
+    assert (table["runs"], table["failed"], table["operations"], table["faults"]) == ("10", "0", f"{operations:,}", "0")
     assert re.fullmatch(r"10 passed in [\d.]+ s", lines[-1])
 
 
@@ -173,12 +173,12 @@ def test_a_series_lists_a_few_failures_and_writes_junit(printed):
 def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
     printed(0, "run", "ping_pong", "--seed", 1)
     lines = printed(1, "campaign", *STALE, "--seed", 3, "--seeds", 2, "--processes", 1)
-    assert "1 × raft: stale read" in lines
-    assert lines[-1].startswith("1 new failure group: 1 passed, 1 failed in ")
+    assert any(line.startswith("1 × raft: stale read") for line in lines)
+    assert lines[-2].startswith("1 new failure group: 1 passed, 1 failed in ")
     assert printed(1, "explain", "-q")[0].endswith("seed 4)")
     assert len(printed(0, "campaign", "ping_pong", "--seeds", 2, "--processes", 1, "--faults", "none")) <= 6
     too_short = ("raft", "--name", "short", "--seeds", 1, "--processes", 1, "--faults", "none", "--time", "1ms")
-    assert printed(2, "campaign", *too_short)[-1].startswith("1 inconclusive in ")
+    assert printed(2, "campaign", *too_short)[-2].startswith("1 inconclusive in ")
 
 
 def test_git_ignores_only_a_folder_of_runs_that_the_command_created(printed):

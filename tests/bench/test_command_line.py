@@ -700,10 +700,10 @@ def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(
 ) -> None:
     assert splitbrain("demo") == 0
     out = capsys.readouterr().out
-    assert out.index("candidate → leader") < out.index("c0 → s2  Request f=read")
+    assert out.index("candidate → leader") < out.index("c0 → s2  Request read x")
     assert out.index("\nINVALID  ") < out.index("without the bug") < out.index("\nVALID  ")
-    (report,) = (line.removeprefix("Report: ") for line in out.splitlines() if line.startswith("Report: "))
-    assert Path(report).is_file()
+    (directory,) = re.findall(r"Inspect: +splitbrain show (.*)", out)
+    assert Path(directory, "report.html").is_file()
     assert splitbrain("explain") == 1
     assert "candidate → leader" in capsys.readouterr().out
     command = next(line.removeprefix("Reproduce: ") for line in out.splitlines() if line.startswith("Reproduce: "))

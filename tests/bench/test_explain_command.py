@@ -66,7 +66,7 @@ def test_a_failing_run_is_shrunk_and_explained(
     assert found["replay"] == f"splitbrain run {TWICE}"
     assert small["operations"] <= 2 < found["operations"]
     assert small["violation"]["allowed"]
-    assert "store.data." in small["steps"][small["done_twice"][0]["step"] - 1]["text"]
+    assert f"{small['violation']['key']} += " in small["steps"][small["done_twice"][0]["step"] - 1]["text"]
     event = small["events"][small["look_at"][0] - 1]
     assert re.fullmatch(r"systems/exactly_once/\w+\.py:\d+ on_Request", event["handler"])
     assert any(change["place"].startswith("store.data.") for each in small["events"] for change in each["changed"])

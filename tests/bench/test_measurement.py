@@ -350,12 +350,13 @@ def test_a_fault_after_the_heal_does_not_make_up_for_faults_that_turned_all_clie
 def test_writes_after_a_permanent_crash_are_counted_apart():
     tested = run("paxos", faults=[Fault(family="crash", on="s5", at="100ms", lasts="1s")], operations=30).record.tested
     assert tested.writes_during_faults == 0 < tested.writes_after_crashes <= tested.writes
-    assert f"0 writes during faults ({tested.writes_after_crashes} more after permanent crashes)" in tested.phrase
+    assert f"0 writes during faults, {tested.writes_after_crashes} writes with a server permanently" in tested.phrase
 
 
 def test_the_verdict_covers_the_data_and_the_shard_master():
     result = run("sharded", faults="none", operations=30)
     strings = sum(each.key != "configuration" for each in result.history)
     assert result.verdicts[0].judged == len(result.history) > strings
-    assert result.record.sentence.startswith(f"{strings} operations on 3 keys linearizable, as are ")
+    on_master = f"{len(result.history) - strings} shard master operations linearizable"
+    assert result.record.summary == f"{strings} operations on 3 keys linearizable; {on_master}"
     assert "shard master" in result.record.sentence

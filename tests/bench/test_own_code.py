@@ -59,7 +59,7 @@ def test_a_crash_at_an_invocation_is_told_there(tmp_path: Path, monkeypatch: pyt
     story = run(Test("primary_backup", seed=1, faults="none"), tmp_path / "run").record.story
     assert story is not None
     assert story.events[-1].kind == "invoke"
-    assert "raised AttributeError" in story.events[-1].text
+    assert "raises AttributeError" in story.events[-1].text
 
 
 def test_a_stall_says_what_ended_a_task_and_where_the_others_wait(tmp_path: Path) -> None:
@@ -94,7 +94,7 @@ def test_ports_must_fit_the_servers() -> None:
 
 
 def test_fewer_servers_are_named() -> None:
-    assert shrinkage(Size(2, 1, 1), Size(9, 4, 5)) == "Shrunk run: operations 9 → 2, faults 4 → 1, servers 5 → 1"
+    assert shrinkage(Size(2, 1, 1), Size(9, 4, 5)) == "Shrunk run: operations 9 → 2, faults 4 → 1, 4 servers removed"
 
 
 def test_lost_elements_are_counted_and_their_first_failover_is_told() -> None:

@@ -50,7 +50,7 @@ def test_paths_with_blanks():
 
 
 def test_a_run_that_was_copied():
-    assert re.search(r"Reproduce: splitbrain replay \S+/smallest\nOriginal: splitbrain run ", pasted(f"{RUN} --shrink"))
+    assert re.search(r"splitbrain show (\S+)\nReproduce:  splitbrain replay \1/smallest\n", pasted(f"{RUN} --shrink"))
     shutil.copytree("runs/latest", "from CI")
     shutil.rmtree("runs")
     for folder, run in ((".", "'from CI'"), ("below", "'../from CI'"), ("..", "'my project/from CI'")):

@@ -22,7 +22,7 @@ def test_an_explicit_time_is_used_up():
 
 
 def test_the_result_names_the_limit_that_ended_the_run():
-    assert "reached --operations 10" in run("exactly_once", faults="none", operations=10).record.sentence
+    assert "limit of --operations 10" in run("exactly_once", faults="none", operations=10).record.sentence
     (caveat,) = run("exactly_once", faults="none", operations=500, rate=1, planner=6).record.caveats
     assert caveat.code == "fewer-operations"
 

@@ -47,7 +47,7 @@ def test_the_three_commonest_errors_are_named_if_a_tenth_of_the_operations_faile
     told = [*(f"no answer within 1.00{n} s" for n in range(5)), *["HTTP 503"] * 3, *["HTTP 429"] * 2, "rare"]
     failed = [replace(history(("read", "fail")).operations[0], error=error) for error in told]
     ok = history(("read", "ok")).operations
-    errors = '; errors: 5 × "no response within … s", 3 × "HTTP 503", 2 × "HTTP 429"'
+    errors = '; errors: 5 × "no response before the timeout", 3 × "HTTP 503", 2 × "HTTP 429"'
     assert commonest_errors([*failed, *ok * 99]) == errors
     assert commonest_errors([*failed, *ok * 100]) == ""
 

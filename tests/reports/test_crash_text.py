@@ -20,7 +20,7 @@ ENDING = "n1 exited unexpectedly, with code 1: "
     ],
 )
 def test_the_verdict_quotes_the_fatal_line(lines, fatal):
-    assert with_fatal_line(ENDING + " | ".join(lines)) == ENDING + lines[fatal]
+    assert with_fatal_line(ENDING + " | ".join(lines), lines) == ENDING + lines[fatal]
 
 
 @pytest.mark.parametrize(
@@ -42,5 +42,5 @@ def test_histories_and_causes_keep_the_released_wording(current, released):
 
 def test_a_traceback_keeps_its_lines():
     lines = ['File "a.py", line 7', "seek(n)", "OSError: invalid"]
-    crash = Violation(kind="crash", found_by="crash", sentence=ENDING + " | ".join(lines))
+    crash = Violation(kind="crash", found_by="crash", sentence=ENDING + " | ".join(lines), log=tuple(lines))
     assert [each.text.strip() for each in violation_lines(crash)][1:] == lines

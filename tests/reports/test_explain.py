@@ -46,7 +46,8 @@ def test_a_write_that_a_chain_of_compare_and_sets_skipped_is_named() -> None:
         (2, "cas", (4, 5), True, "ok", 700, 800),
     ]
     assert headline(steps, "not linearizable") == (
-        "process 2 replaced x = 4 with 5 at 0.800 s (already acknowledged: write of 3 by process 1 at 0.500 s); "
+        "process 2's compare-and-set 4 → 5 on x succeeded at 0.800 s "
+        "(already acknowledged: write of 3 by process 1 at 0.500 s); "
         "the replaced value derives from the older write of 2"
     )
     for value in (2, 4):

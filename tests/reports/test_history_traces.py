@@ -14,6 +14,7 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.page import render
 from splitbrain.reports.server_record import Entry, RoleSpan, ServerRecord
+from splitbrain.reports.tested import Tested
 from splitbrain.reports.trace.external.faults import injected_faults
 from splitbrain.reports.trace.external.observed import Observed
 from splitbrain.reports.trace.from_history import trace_of_history
@@ -159,11 +160,12 @@ def test_the_page_shows_a_paused_leader() -> None:
     assert page.count('<path class="paused leads"') == 1
 
 
-def test_the_heading_of_a_valid_run_is_its_first_clause() -> None:
-    sentence = "3 operations linearizable; errors: 182 × " + "long " * 50
-    page = render(record(grade="valid", sentence=sentence, findings=()), build(STALE[:2]), [])
+def test_the_heading_of_a_valid_run_is_its_summary() -> None:
+    notes = ("errors: 182 × " + "long " * 50,)
+    passed = record(grade="valid", summary="3 operations linearizable", notes=notes, tested=Tested(), findings=())
+    page = render(passed, build(STALE[:2]), [])
     assert "<h1>3 operations linearizable</h1>" in page
-    assert "Errors: 182 × long" in page
+    assert "No faults; errors: 182 × long" in page
 
 
 def test_the_read_whose_thread_stood_is_shown_although_no_evidence_has_it() -> None:

@@ -152,7 +152,7 @@ def test_long_values_are_shortened() -> None:
 
 
 def test_the_headline_has_the_anomaly_and_the_response() -> None:
-    assert re.search(r"<h1>Stale read on x\s*<span>got <del>4</del>", page())
+    assert re.search(r'(?s)<h1>Stale read on x\s*</h1>.*?"description">[^<]* read x = 4', page())
 
 
 def test_a_paused_server_is_stopped_in_its_lane() -> None:

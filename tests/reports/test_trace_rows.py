@@ -1,17 +1,13 @@
-"""Values, changes and events as rows, and rows as a table."""
+"""Values, changes and events as rows."""
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 from msgspec import UNSET, Struct, json
 
 from splitbrain.bench.worlds.simulated.changes import changed, frozen
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.story import Sentence, Story
 from splitbrain.reports.trace.fault_fields import faults_field
 from splitbrain.reports.trace.rows import Row, change_text, row_of
 from splitbrain.reports.trace.schema import Change, Event, Message
-from splitbrain.reports.trace.table import table_lines
 from splitbrain.reports.trace.values import encode, segment, text
 
 SAME = list(range(100))
@@ -36,7 +32,7 @@ def test_a_row_has_the_change_of_the_key_first():
     changes = (Change(("memory", ".count"), "set", 1, 2), Change(("memory", ".data"), "set", after={".x": 1}))
     message = Message("Put", {"id": 7, "key": "x"})
     event = Event(id=0, time=0, kind="deliver", node="s1", sender="c0", message=message, changes=changes)
-    assert row_of(event, ["x"]) == Row("c0 → s1", "Put", "key=x id=7", "data.x: unset → 1; count: 1 → 2")
+    assert row_of(event, ["x"]) == Row("c0 → s1", "Put", "key=x id=7", "data.x = 1; count: 1 → 2")
 
 
 def test_any_value_can_be_stored_and_has_no_address():
@@ -59,24 +55,6 @@ def test_a_mutable_struct_in_a_state_is_copied():
     entry.value = "a"
     (change,) = changed((), before, frozen(entry, set()))
     assert (change.path, change.before, change.after) == (("value",), "nothing", "a")
-
-
-@given(st.text(), st.text(), st.integers(40, 120))
-def test_a_row_fits_its_width_and_cannot_steer_a_terminal(data, value, width):
-    changes = (Change(("memory", ".x"), "set", after=value),)
-    event = Event(id=0, time=0, kind="deliver", node="s1", sender="c0", message=Message(data=data), changes=changes)
-    _, line = table_lines(Story(sentences=(Sentence(time=0, node="", text="", row=row_of(event)),)), 0, width)
-    assert len(line.text) <= width
-    assert line.text.isprintable()
-
-
-def test_a_short_table_keeps_the_failure_and_the_best_ranks():
-    steps = [
-        Sentence(time=0, node="s1", text=name, rank=int(name[1]), is_failure=name == "c3")
-        for name in ("a0", "b2", "c3", "d1")
-    ]
-    _, *lines = table_lines(Story(sentences=tuple(steps)), 0, most=3)
-    assert [(line.text[-2:], line.tone) for line in lines] == [("a0", "plain"), ("c3", "bad"), ("d1", "plain")]
 
 
 def test_of_many_faults_the_last_in_time_are_listed():

@@ -4,8 +4,9 @@ from msgspec.structs import replace
 from samples.handmade import Step, build, record
 
 from splitbrain import check
-from splitbrain.reports.digest import key_change
+from splitbrain.reports.digest import shrinking_line
 from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.record import Size
 from splitbrain.reports.violation import Violation
 
 MISSED_WRITES: list[Step] = [
@@ -42,5 +43,6 @@ def test_an_inverted_read_contradicts_the_read_of_the_new_value() -> None:
 
 def test_both_keys_are_named_if_shrinking_changes_the_key() -> None:
     original = violation_in(MISSED_WRITES)
-    assert key_change(original, original) == ""
-    assert key_change(original, replace(original, key="y")) == " (now on key y, originally x)"
+    sizes = Size(2, 1, 3), Size(9, 1, 3)
+    assert shrinking_line(*sizes, original, original).text == "  Shrunk from 9 operations to 2"
+    assert shrinking_line(*sizes, replace(original, key="y"), original).text.endswith("original run failed on key x")

@@ -181,10 +181,11 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
     def name(system: str) -> str:
         return plain(tally.name_of(system))
 
+    with_failover_caveat = {each.system for each in tally.caveats.listed() if each.code == "no-failover"}
     for system, tested in sorted(tally.by_system.items()):
         if verbose:
             yield Line(f"{name(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
-        elif tested.failover_missed:
+        elif tested.failover_missed and system not in with_failover_caveat:
             yield Line(f"{name(system)}: {NO_FAILOVER}", "unsure")
     for system, efforts in sorted(tally.efforts.items()):
         if system in tally.sites or (verbose and efforts.runs.keys() != {"drawn"}):

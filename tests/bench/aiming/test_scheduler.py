@@ -197,7 +197,7 @@ def test_a_pass_says_what_was_tried(tmp_path):
         tally.add(row)
     assert [line.text for line in totals(tally)] == [
         "etcd: 1 crash-point run stopped servers at 6 of 6 crash points; "
-        "1 quorum churn run made 14 majority changes; "
+        "1 run changed which servers form the majority, 14 times in all; "
         "1 run had random faults"
     ]
 
@@ -250,7 +250,7 @@ def test_a_pass_says_which_operations_were_interrupted():
     tally, operations = Tally(), ("remove log", "rename new to snapshot", "write log")
     sites = RunSites(seen=("a", "b", "c"), tried=("a",), operations=operations, interrupted=("write log",))
     tally.add(replace(without_result(JOB, "valid", ""), sites=sites))
-    first, *rows = (line.text.strip() for line in totals(tally, files=True))
+    first, *rows = (line.text.strip() for line in totals(tally, verbose=True))
     assert "1 of 3 crash points" in first
     assert rows == ["log: interrupted write; not interrupted remove", "new: not interrupted rename to snapshot"]
 

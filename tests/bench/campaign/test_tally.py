@@ -74,8 +74,7 @@ def test_the_warnings_of_runs_that_pass_are_shown() -> None:
     for seed, grade in ((3, "valid"), (1, "invalid"), (2, "valid")):
         tally.add(replace(row(seed, grade), run_warnings=(f"{seed} reads were too quick",)))
     assert [line.text for line in totals(tally)] == [
-        "raft: 2 runs passed with a warning, such as seed 2:",
-        "  2 reads were too quick",
+        "warning: raft, seed 2: 2 reads were too quick (1 other passing run also had warnings)"
     ]
 
 

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 from seed_search import seeds
 
-from splitbrain import Test, run
+from splitbrain import Request, Test, run
 from splitbrain.bench.driving.preparation import prepare
 from splitbrain.bench.inquiry.rerun import observed
 from splitbrain.reports.judged_run import JudgedRun
@@ -12,6 +12,7 @@ from splitbrain.reports.trace.conclusions import with_executed_twice
 from splitbrain.reports.trace.executed_twice import executed_twice
 from splitbrain.reports.trace.from_steps import trace_of_steps
 from splitbrain.reports.trace.index import Index
+from splitbrain.reports.trace.schema import Change, Event, Message, Node, Send, Trace
 
 pytestmark = pytest.mark.slow
 
@@ -61,3 +62,23 @@ def test_the_conclusion_names_the_write_that_the_failure_observed_or_else_the_la
     assert named(operations[earliest].input) == [earliest]
     assert named("never written") == [latest]
     assert named(operations[earliest].input, keys=("another key",)) == []
+
+
+@pytest.mark.parametrize(("executed", "is_repeated"), [(3, True), (1, False)])
+def test_installing_an_old_snapshot_is_no_second_execution(executed, is_repeated):
+    put = Message("Put", {"key": "x", "value": 7})
+
+    def applies(id, before, after, position):
+        changes = Change(("memory", ".data", ".x"), "set", before, after), Change(("memory", ".slot"), "set", *position)
+        return Event(id=id, time=10**9, kind="timer", node="s1", changes=changes)
+
+    events = (
+        Event(id=0, time=0, kind="invoke", node="c0", operation=0, sends=(Send("s1", put, (1, 2)),)),
+        *(Event(id=id, time=0, kind="deliver", node="s1", sender="c0", message=put) for id in (1, 2)),
+        applies(3, 0, 7, (0, 1)),
+        applies(4, 7, 8, (1, 2)),
+        applies(5, 8, 7, (2, executed)),
+    )
+    trace = Trace(format=1, nodes=(Node("s1", "server"),), events=events, total=6)
+    write = run("primary_backup", faults="none", requests=[Request("write", "x", 7)]).history.operations[:1]
+    assert any(executed_twice(Index(trace), write, events[-1])) == is_repeated

@@ -14,18 +14,18 @@ from splitbrain.reports.trace.from_steps import trace_of_steps
 from splitbrain.reports.trace.schema import Trace
 from splitbrain.reports.trace.steps import MOST
 
-from ..directories.directory import Recorded
-from ..driving.driver import watch_of
-from ..driving.preparation import Prepared
-from ..judging.guarded_checker import Guarded
-from ..judging.played import Played
-from ..judging.stages import judging
-from ..keeper import Keeper
-from ..playing import play
-from .failed_run import FailedRun
-from .inquiry import MOST_EVENTS, WATCHED
-from .rerun import observed
-from .servers import servers_of
+from .directories.directory import Recorded
+from .driving.driver import watch_of
+from .driving.preparation import Prepared
+from .inquiry.failed_run import FailedRun
+from .inquiry.inquiry import MOST_EVENTS, WATCHED
+from .inquiry.rerun import observed
+from .inquiry.servers import servers_of
+from .judging.guarded_checker import Guarded
+from .judging.played import Played
+from .judging.stages import judging
+from .keeper import Keeper
+from .playing import play
 
 
 def traced_run(prepared: Prepared, recorded: Recorded, record: RunRecord, since: int = 0) -> JudgedRun:

@@ -121,7 +121,9 @@ def _state_changes(events: Sequence[Event], start: Event, context: RowContext) -
 
     def is_progress(event: Event) -> bool:
         lasting = [change for change in event.changes if counts[change.path] < FEWEST_REPEATS]
-        return any(not context.is_timestamp(field.after) for change in lasting for field in field_changes(change))
+        return any(
+            not context.is_timestamp(field.after, event) for change in lasting for field in field_changes(change)
+        )
 
     return [
         event

@@ -1,0 +1,84 @@
+"""The table of real failures: nothing is cut off, and the decisive rows are there."""
+
+import pytest
+from seed_search import first, seeds, seeds_and_workloads
+from stored_plans import ENTRIES, stored
+from traces import traced_run
+
+from splitbrain import Test
+from splitbrain.bench.cli.demo import DEMO
+from splitbrain.bench.definition.catalogue import system
+from splitbrain.reports.operation_values import written
+from splitbrain.reports.trace.table import table_lines
+from splitbrain.reports.violation import violation_of
+from splitbrain.systems.primary_backup.client import Client
+from splitbrain.systems.primary_backup.server import Server
+
+pytestmark = pytest.mark.slow
+
+BUGS = [(name, bug) for name in ("primary_backup", "paxos", "sharded") for bug in system(name).bugs]
+NO_FAULTS = Test("primary_backup", servers=2, clients=1, operations=10, faults="none", seed=1)
+
+
+def assert_whole(story):
+    """Every printed word is a whole word of a row, and no word of a label or an effect is missing."""
+    rows = story.main_rows
+    required = {word for row in rows for text in (row.cells.label, *row.cells.effects) for word in words(text)}
+    optional = {word for row in rows for text in (*row.cells.as_row, row.cells.code) for word in words(text)}
+    times = {f"{row.time / 1e6:.1f}" for row in rows}
+    for width in (80, 120):
+        _, *lines = (line.text for line in table_lines(rows, 0, width))
+        assert max(map(len, lines)) <= width
+        assert required <= words(" ".join(lines)) <= optional | times | {">"}
+        assert "…" not in "".join(lines)
+
+
+def words(text):
+    return set(text.replace(";", " ").split())
+
+
+def test_no_row_of_the_demo_is_cut(tmp_path):
+    assert_whole(traced_run(DEMO, tmp_path).record.story)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("name", "bug"), BUGS)
+def test_no_row_of_a_planted_bug_is_cut(tmp_path, name, bug):
+    tests = [stored(f"{name}/{bug}")] if f"{name}/{bug}" in ENTRIES else seeds_and_workloads(name, bug)
+    result = first(tests, lambda result: result.grade == "invalid")
+    assert_whole(traced_run(result.test, tmp_path).record.story)
+
+
+def test_the_table_has_the_write_of_the_expected_value(tmp_path):
+    def expects_one_number(result):
+        violation = violation_of(result)
+        return violation and len(violation.allowed) == 1 and violation.allowed[0].isdigit()
+
+    result = first(seeds("paxos", bug="ignores-votes", goal="linearizable"), expects_one_number)
+    expected = int(violation_of(result).allowed[0])
+    (write,) = (operation for operation in result.history if written(operation) == expected)
+    rows = traced_run(result.test, tmp_path).record.story.main_rows
+    assert {("invoke", write.invoked), ("complete", write.completed)} & {(row.kind, row.time) for row in rows}
+
+
+def test_the_table_has_the_dropped_message_with_the_expected_value(tmp_path):
+    rows = traced_run(stored("lost copy"), tmp_path).record.story.main_rows
+    assert any(row.kind == "drop" and "value=13" in row.cells.fields for row in rows)
+
+
+def test_a_liveness_failure_shows_the_ignored_response(tmp_path, monkeypatch):
+    monkeypatch.setattr(Client, "on_Reply", lambda self, ctx, src, msg: None)
+    story = traced_run(NO_FAULTS, tmp_path).record.story
+    repeated = {row.cells.label for row in story.main_rows if row.cells.note.startswith("×")}
+    assert {"Request", "Reply"} <= repeated
+    assert any(row.kind == "invoke" for row in story.main_rows)
+
+
+def test_a_liveness_failure_shows_why_a_server_waits(tmp_path, monkeypatch):
+    monkeypatch.setattr(Server, "on_Transferred", lambda self, ctx, src, msg: None)
+    story = traced_run(NO_FAULTS, tmp_path).record.story
+    last = {row.cells.label: row.cells for row in story.main_rows}
+    assert last["Request"].effects == ("no change", "`not self.synced` is true")
+    assert last["Transferred"].note.startswith("×")
+    assert any("synced: true → false" in row.cells.effects for row in story.main_rows)
+    assert any({"primary", "synced=false", "timers: tick"} <= set(node.facts) for node in story.stalled_nodes)

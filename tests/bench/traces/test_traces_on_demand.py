@@ -1,0 +1,62 @@
+"""`show` and `explain --all` trace a simulated run that did not fail."""
+
+import webbrowser
+from pathlib import Path
+
+import pytest
+from oracles.trace_reader import assert_recorded
+
+from splitbrain import Test, run
+from splitbrain.bench.cli import main
+from splitbrain.reports.trace.storage import read_trace
+
+SAVED = Path("runs/saved")
+
+
+@pytest.fixture(autouse=True)
+def somewhere(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(webbrowser, "open", lambda url: True)
+
+
+def save(**options):
+    return run(Test("ping_pong", seed=1, faults="none", operations=10, **options), SAVED)
+
+
+@pytest.mark.parametrize(("options", "code"), [({}, 0), ({"timeout": "0.01ms"}, 2)])
+def test_explain_lists_the_messages(capsys, options, code):
+    save(**options)
+    assert main.run(["explain", str(SAVED), "--all"]) == code
+    assert "on_Ping" in capsys.readouterr().out
+
+
+def test_show_adds_the_trace_and_leaves_the_results():
+    save()
+    results = (SAVED / "results.json").read_bytes()
+    assert read_trace(SAVED) is None
+    assert main.run(["show", str(SAVED)]) == 0
+    assert any(event.code for event in read_trace(SAVED).events)
+    assert_recorded(SAVED)
+    assert 'data-run="original" data-tab="trace"' in (SAVED / "report.html").read_text()
+    assert (SAVED / "results.json").read_bytes() == results
+
+
+def test_a_rerun_that_differs_gives_no_trace(capsys):
+    event_log = save().record.event_log
+    results = SAVED / "results.json"
+    results.write_text(results.read_text().replace(event_log, "0" * len(event_log)))
+    assert main.run(["show", str(SAVED)]) == 0
+    assert "a rerun differed" in capsys.readouterr().err
+    assert read_trace(SAVED) is None
+
+
+@pytest.mark.parametrize("command", ["show", "explain", "replay", "check"])
+def test_the_path_and_the_url_of_a_report_name_its_run(command):
+    report = save().report
+    assert main.run([command, str(report)]) == main.run([command, report.resolve().as_uri()]) == 0
+
+
+def test_the_report_of_a_pass_lists_the_invariants():
+    result = run(Test("paxos", seed=1, faults="none", operations=10), SAVED)
+    assert "one-value" in result.record.invariants
+    assert ", ".join(result.record.invariants) in result.report.read_text()
