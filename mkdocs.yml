@@ -34,6 +34,7 @@ nav:
       - Multiple machines: how-to/bundles.md
   - Inspect a violation:
       - Failures: how-to/failures.md
+      - Liveness failures: how-to/liveness.md
       - Histories: how-to/check.md
       - Transactions: how-to/transactions.md
       - Troubleshooting: how-to/troubleshooting.md

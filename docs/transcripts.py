@@ -47,6 +47,7 @@ SESSIONS = {
     "bundled": Session(("docs/how-to/bundled.md",)),
     "campaigns": Session(("docs/how-to/campaigns.md",)),
     "failures": Session(("docs/how-to/failures.md",)),
+    "liveness": Session(("docs/how-to/liveness.md",)),
     "history": Session(("docs/how-to/check.md",)),
 }
 
@@ -84,7 +85,7 @@ class Reader:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("SPLITBRAIN_")}
         environment["SPLITBRAIN_DATE"] = "seeded"  # Else the output would change each day.
         environment["SPLITBRAIN_JOBS"] = "1"
-        environment["COLUMNS"] = "120"  # Trace rows are cut to the terminal's width.
+        environment["COLUMNS"] = "120"  # Tables adapt to the terminal's width.
         environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         done = subprocess.run(command, shell=True, cwd=self._folder, env=environment, capture_output=True, text=True)
         if done.returncode and (done.returncode != 1 or not done.stdout):  # A failure that was found exits with 1.

@@ -208,6 +208,7 @@ class _Selection:
             self._violator = self._violator or handler
             if violation is self._failure:
                 self._handler = handler
+                self._select_ignored_messages(handler.node)
             causes = (each for each in index.causes(handler) if each.message is None or has_content(each))
             self._add(islice(causes, LAST), rank, "led to the violation")
             fields = {change.variable for change in handler.changes}
@@ -215,6 +216,13 @@ class _Selection:
                 earlier = (each for each in index.at(server, 0, handler.id - 1) if not each.is_first_start)
                 writers = [each for each in earlier if any(change.variable in fields for change in each.changes)]
                 self._add(writers[-1:], rank + (server != handler.node), "changed the same field before the violation")
+
+    def _select_ignored_messages(self, node: str) -> None:
+        """The last message of each type that the node has received, but has never acted on."""
+        received = [event for event in self._index.at(node, 0, self._last) if event.kind == "deliver" and event.code]
+        effective = {_type(event) for event in received if not _is_missed(event)}
+        ignored = [event for event in received if _type(event) not in effective and has_content(event)]
+        self._add(_last_of_each(ignored, _type)[-2:], IMPORTANT, "message of a type that never had an effect")
 
     def _select_exceptions(self) -> None:
         raised = [each for each in self._events if each.errors and each.node in self._index.servers]

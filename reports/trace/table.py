@@ -18,7 +18,7 @@ WIDTH: Final = 120
 
 WIDTH_FOR_CODE: Final = 110
 NARROWEST_COLUMN: Final = 20
-MOST_PAYLOAD_LINES: Final = 2
+LONGEST_PAYLOAD: Final = 160
 _GAP: Final = "  "
 
 
@@ -140,14 +140,8 @@ def story_text(story: Story, origin: int, width: int = WIDTH) -> list[str]:
 
 def _event_lines(cells: Cells, width: int, height: int) -> list[str]:
     """Return an event with the fields that fit into `height` lines."""
-    if cells.payload:
-        text = printable(" ".join(filter(None, (cells.label, *cells.fields, cells.payload))))
-        lines = _wrapped(text, width)
-        most = max(height, MOST_PAYLOAD_LINES + bool(cells.effects))
-        if len(lines) > most:
-            lines[most - 1 :] = [clipped(" ".join(lines[most - 1 :]), width)]
-        return [*lines[:-1], *_packed([*lines[-1:], cells.note], width, " ")] or [""]
-    shown = [cells.label, *cells.fields[: cells.required_fields]]
+    start = " ".join(filter(None, (cells.label, clipped(cells.payload, LONGEST_PAYLOAD))))
+    shown = [start, *cells.fields[: cells.required_fields]]
     height = max(height, len(_packed([*shown, cells.note], width, " ")))
     for field in cells.fields[cells.required_fields :]:
         if len(field) <= width and len(_packed([*shown, field, cells.note], width, " ")) <= height:
