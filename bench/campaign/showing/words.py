@@ -196,9 +196,8 @@ def totals(tally: Tally, *, verbose: bool = False) -> Iterator[Line]:
             yield from (Line(f"  {plain(row, 1_000)}", "dim") for row in sites.rows())
     for system, (runs, example) in sorted(tally.warned.items()):
         others = f" ({number_of(runs - 1, 'other passing run')} also had warnings)" if runs > 1 else ""
-        for text in example.run_warnings:
-            if text not in example.ignored:
-                yield Line(f"warning: {name(system)}, seed {example.seed}: {plain(text, 1_000)}{others}", "unsure")
+        for text in example.other_warnings:
+            yield Line(f"warning: {name(system)}, seed {example.seed}: {plain(text, 1_000)}{others}", "unsure")
     yield from (Line(text, "unsure") for text in tally.caveat_sentences)
     yield from excuse_lines(tally)
     for system, shares in tally.assertions.items():

@@ -269,5 +269,6 @@ def test_client_class() -> None:
 
     client = Client(Own, None)
     assert [client("read"), client("write", 1)] == [3, Unknown]
+    assert client.connection.answered_by == "", "the class may have contacted any server"
     with pytest.raises(ContractError, match="append returned False"):
         client("append", "1 ")
