@@ -192,6 +192,8 @@ class _Selection:
         for events, rank, reason in stall_events(self._index, start, self._failure):
             self._add(events, rank, reason)
         requests = [] if start.operation is None else self._index.requests(start.operation)
+        for server in dict.fromkeys(request.node for request in requests):
+            self._select_ignored_messages(server)
         self._handler = next((event for event in reversed(requests) if event.code and event.id <= self._last), None)
 
     def _select_violations(self) -> None:
@@ -218,10 +220,11 @@ class _Selection:
                 self._add(writers[-1:], rank + (server != handler.node), "changed the same field before the violation")
 
     def _select_ignored_messages(self, node: str) -> None:
-        """The last message of each type that the node has received, but has never acted on."""
+        """The last message of each type that the node has received from a server, but has never acted on."""
         received = [event for event in self._index.at(node, 0, self._last) if event.kind == "deliver" and event.code]
         effective = {_type(event) for event in received if not _is_missed(event)}
         ignored = [event for event in received if _type(event) not in effective and has_content(event)]
+        ignored = [event for event in ignored if event.sender in self._index.servers]
         self._add(_last_of_each(ignored, _type)[-2:], IMPORTANT, "message of a type that never had an effect")
 
     def _select_exceptions(self) -> None:
@@ -274,7 +277,7 @@ class _Selection:
             is_telling = not is_stall and not self._focus.keys and (event.kind != "timer" or len(event.changes) > 1)
             self._add([event], RELEVANT if is_telling else CONTEXT, "last change of a field")
             if is_stall:
-                self._select_context(event, CONTEXT)
+                self._select_context(event, RELEVANT)
 
     def _select_context(self, event: Event, rank: int) -> None:
         """The causes of a selected change, and those of its messages that were dropped or had no effect."""

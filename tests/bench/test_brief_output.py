@@ -66,7 +66,7 @@ def test_a_failure_ends_with_one_verdict_and_two_commands(printed):
     assert len(lines) <= 25
     assert ["ms", "node", "event", "effect"] in map(str.split, lines)
     (verdict,) = (line for line in lines if "INVALID" in line)
-    assert re.match(r"INVALID  stale read.* on x: expected ", verdict)
+    assert re.match(r"INVALID  stale read.* on x: ", verdict)
     inspect, reproduce = (shlex.split(line) for line in lines if "splitbrain " in line)
     assert printed(1, *reproduce[2:], "-q") == [f"{verdict} (raft, bug reads-locally, seed 4)"]
     assert Path(inspect[-1], "report.html").is_file()

@@ -70,7 +70,7 @@ def test_installing_an_old_snapshot_is_no_second_execution(executed, is_repeated
 
     def applies(id, before, after, position):
         changes = Change(("memory", ".data", ".x"), "set", before, after), Change(("memory", ".slot"), "set", *position)
-        return Event(id=id, time=10**9, kind="timer", node="s1", changes=changes)
+        return Event(id=id, time=10**12, kind="timer", node="s1", changes=changes)
 
     events = (
         Event(id=0, time=0, kind="invoke", node="c0", operation=0, sends=(Send("s1", put, (1, 2)),)),

@@ -33,6 +33,10 @@ def assert_whole(story):
         assert "…" not in "".join(lines)
 
 
+def ignore(self, ctx, src, msg):
+    """The body of a handler that does nothing."""
+
+
 def words(text):
     return set(text.replace(";", " ").split())
 
@@ -67,7 +71,7 @@ def test_the_table_has_the_dropped_message_with_the_expected_value(tmp_path):
 
 
 def test_a_liveness_failure_shows_the_ignored_response(tmp_path, monkeypatch):
-    monkeypatch.setattr(Client, "on_Reply", lambda self, ctx, src, msg: None)
+    monkeypatch.setattr(Client.on_Reply, "__code__", ignore.__code__)
     story = traced_run(NO_FAULTS, tmp_path).record.story
     repeated = {row.cells.label for row in story.main_rows if row.cells.note.startswith("×")}
     assert {"Request", "Reply"} <= repeated
@@ -75,7 +79,7 @@ def test_a_liveness_failure_shows_the_ignored_response(tmp_path, monkeypatch):
 
 
 def test_a_liveness_failure_shows_why_a_server_waits(tmp_path, monkeypatch):
-    monkeypatch.setattr(Server, "on_Transferred", lambda self, ctx, src, msg: None)
+    monkeypatch.setattr(Server.on_Transferred, "__code__", ignore.__code__)
     story = traced_run(NO_FAULTS, tmp_path).record.story
     last = {row.cells.label: row.cells for row in story.main_rows}
     assert last["Request"].effects == ("no change", "`not self.synced` is true")

@@ -1,10 +1,10 @@
 """`show` and `explain --all` trace a simulated run that did not fail."""
 
+import json
 import webbrowser
 from pathlib import Path
 
 import pytest
-from oracles.trace_reader import assert_recorded
 
 from splitbrain import Test, run
 from splitbrain.bench.cli import main
@@ -20,10 +20,10 @@ def somewhere(tmp_path, monkeypatch):
 
 
 def save(**options):
-    return run(Test("ping_pong", seed=1, faults="none", operations=10, **options), SAVED)
+    return run(Test("ping_pong", seed=1, faults="none", **{"operations": 10, **options}), SAVED)
 
 
-@pytest.mark.parametrize(("options", "code"), [({}, 0), ({"timeout": "0.01ms"}, 2)])
+@pytest.mark.parametrize(("options", "code"), [({}, 0), ({"timeout": "0.01ms", "operations": 100}, 2)])
 def test_explain_lists_the_messages(capsys, options, code):
     save(**options)
     assert main.run(["explain", str(SAVED), "--all"]) == code
@@ -31,12 +31,14 @@ def test_explain_lists_the_messages(capsys, options, code):
 
 
 def test_show_adds_the_trace_and_leaves_the_results():
-    save()
+    result = save()
     results = (SAVED / "results.json").read_bytes()
     assert read_trace(SAVED) is None
     assert main.run(["show", str(SAVED)]) == 0
     assert any(event.code for event in read_trace(SAVED).events)
-    assert_recorded(SAVED)
+    logged = [json.loads(line) for line in (result.directory / "messages.jsonl").read_text().splitlines()]
+    traced = [event for event in read_trace(SAVED).events if event.position is not None]
+    assert [event.time for event in traced] == [event["time"] for event in logged]
     assert 'data-run="original" data-tab="trace"' in (SAVED / "report.html").read_text()
     assert (SAVED / "results.json").read_bytes() == results
 
