@@ -46,6 +46,7 @@ ORDERS = {
             "actions",
             "traceback_lines",
             "file_limit",
+            "remedies",
             "logged_tracebacks",
             "crash",
             "loops",
@@ -54,7 +55,7 @@ ORDERS = {
             "abilities",
             "kind",
         ),
-        *("bundle", "assertions", "base", "nodes", "services", "processes", "shims", "ssh", "tracer"),
+        *("bundle", "assertions", "base", "nodes", "services", "processes", "shims", "ssh", "tracer", "network_advice"),
         *("simulated", "local", "databases", "maelstrom", "running", "choice"),
     ),
 }

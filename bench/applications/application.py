@@ -73,6 +73,11 @@ class Application(Database):
     starts_within: Duration = Database.starts_within
     follows_antithesis: bool = True
 
+    @property
+    def has_containers(self) -> bool:
+        """Tells the simulator that it needs mount namespaces."""
+        return True
+
     def as_in_0_6(self) -> "Application":
         """The application as the stored runs of that release had it."""
         parts = {

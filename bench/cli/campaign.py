@@ -1,7 +1,6 @@
 """`splitbrain campaign`"""
 
 import re
-import shlex
 import sys
 from collections.abc import Iterator
 from difflib import get_close_matches
@@ -18,6 +17,7 @@ from splitbrain.reports.digest import command_line
 from splitbrain.reports.overview import render_overview
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import printable
+from splitbrain.support import shell
 from splitbrain.support.units import SECOND
 from splitbrain.systems.running.names import public
 
@@ -48,6 +48,7 @@ from ..directories.directory import explained, link_latest
 from ..directories.stored_bundles import prune_bundles, store_bundle
 from ..driving.replay_command import replay_command
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
+from ..worlds.choice import kind_of_test
 from ..worlds.provenance import changed_files
 from . import completion
 from .campaign_file import Contents, of_tests, read
@@ -204,6 +205,8 @@ def command(
             status,
         )
         announce(sitting.beginning(where))
+        for note in sorted({kind_of_test(each.test).machine_note() for each in plan.tests} - {""}):
+            announce(f"note: {note}")
         with executor, sitting.shown():
             interrupted = sitting.run(executor)
         link_latest(runs_dir, _newest_failure(directory, plan, tally))
@@ -236,7 +239,7 @@ def command(
     if sitting.problem:
         click.echo(printable(f"splitbrain: {sitting.problem}"), err=True)
     if interrupted:
-        again = shlex.join(["splitbrain", *sys.argv[1:], *(() if resume else ("--resume",))])
+        again = shell.join(["splitbrain", *sys.argv[1:], *(() if resume else ("--resume",))])
         show(
             [
                 Line(""),

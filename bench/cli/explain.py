@@ -56,7 +56,7 @@ from .help import Command
 from .jobs import jobs_option
 from .json_output import Output, json_option, run_document
 from .option_types import length
-from .recorded_runs import recorded_here, repeated, with_present_command
+from .recorded_runs import recorded_here, repeated, use_recorded_isolation, with_present_command
 from .run_output import advice_lines, brief, explain_hint, shrink_hint, shrunk
 from .simulator_hint import simulator_hint
 from .stale_read_hint import stale_read_hint
@@ -130,6 +130,7 @@ def explain_run(
     """
     path = Path(shown_path(directory))
     test = recorded_here(path).test
+    use_recorded_isolation(path)
     results = with_present_command(_results(path, test), path)
     smallest, remarks = _smallest(path), list[Line]()
     can_rerun = catalogue.may_load() and kind_of_test(test).repeatable

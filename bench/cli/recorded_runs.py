@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import chdir, contextmanager
 from pathlib import Path
 
+import click
 from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
@@ -24,6 +25,7 @@ from ..driving.replay_command import replay_command
 from ..run import Progress, Recording, RunResult, run
 from ..worlds.bundle import relocated
 from ..worlds.provenance import changed_files, changed_inputs
+from ..worlds.tracer.isolation import as_recorded
 
 
 def recorded_here(directory: Path) -> Recorded:
@@ -49,6 +51,12 @@ def recorded_here(directory: Path) -> Recorded:
     )
     inputs = {os.path.relpath(Path(origin, path)): digest for path, digest in recorded.provenance.inputs.items()}
     return Recorded(test=moved, provenance=replace(recorded.provenance, inputs=inputs))
+
+
+def use_recorded_isolation(directory: Path) -> None:
+    """Simulate with the isolation of this stored run until the current command ends."""
+    isolation = read_recorded(directory).provenance.host.get("isolation")
+    click.get_current_context().with_resource(as_recorded(isolation))
 
 
 @contextmanager

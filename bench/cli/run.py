@@ -1,6 +1,5 @@
 """`splitbrain run`"""
 
-import shlex
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -12,6 +11,7 @@ from msgspec.structs import replace
 from splitbrain.checkers.checker import Budget
 from splitbrain.errors import UsageError
 from splitbrain.reports.summary import Line
+from splitbrain.support import shell
 from splitbrain.support.interrupts import PRESSES
 
 from ..aftermath import Aftermath
@@ -29,6 +29,7 @@ from ..directories.directory import place
 from ..driving.replay_command import duration
 from ..exits import BAD_INPUT, worst
 from ..run import RunResult
+from ..worlds.choice import kind_of_test
 from . import completion
 from .campaign_file import is_campaign_file
 from .commands import keep_failing
@@ -103,12 +104,14 @@ def command(
     if seeds and time_limit:
         raise UsageError("--seeds and --for are mutually exclusive: pass only one")
     if is_campaign_file(system):
-        raise UsageError(f"{system} is a campaign file: use `splitbrain campaign {shlex.quote(system)}`")
+        raise UsageError(f"{system} is a campaign file: use `splitbrain campaign {shell.quote(system)}`")
     if not seeds and not time_limit:
         seeds = SEARCHED if until_failure else 1
     test = requested.test(system, draw_seed() if seed is None else seed)
     if catalogue.is_simulated_compose_file(test.system, test.world):
         _announce_services(test)
+    elif note := kind_of_test(test).machine_note():
+        announce(f"note: {note}")
     drawn = " (chosen at random)" if seed is None else ""
     if seeds == 1 and not until_failure and not requested.coverage and junit is None:
         result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)

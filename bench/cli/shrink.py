@@ -41,7 +41,7 @@ from .common_options import budget, runs_dir
 from .help import Command
 from .jobs import jobs, jobs_option
 from .json_output import Output, json_option, path_of, result_document
-from .recorded_runs import recorded_here, repeated
+from .recorded_runs import recorded_here, repeated, use_recorded_isolation
 from .run_output import brief, run_and_show, shrink_hint
 from .terminal import Reporter, announce, reporter, show, shown_path
 from .verbosity import verbosity_options
@@ -77,6 +77,7 @@ def command(recorded: str | None, emit_test: Path | None, runs_dir: Path, budget
     """
     path = choose_run(recorded, runs_dir)
     test = recorded_here(path).test
+    use_recorded_isolation(path)
     if emit_test is not None and emit_test.exists():
         raise UsageError(f"{emit_test} already exists: choose a different name")
     if not kind_of_test(test).repeatable:

@@ -80,9 +80,10 @@ def _network(database: Database, world: str | None) -> str:
     return "proxies" if database.shares_memory else AUTO
 
 
-def best_network(world: str) -> str:
-    """What `auto` stands for in that world."""
+def best_network(system: str, workload: str | None, world: str, options: Iterable[tuple[str, str]]) -> str:
+    """What `auto` stands for in a test with these fields."""
     if world != "local" or not sys.platform.startswith("linux"):
         return "loopback"
-    best: str = resolve(catalogue.BEST_NETWORK)()
+    is_external = defaults_of(system, workload, world, options)["network"] != GENERAL["network"]
+    best: str = resolve(catalogue.BEST_NETWORK)(external=is_external)
     return best

@@ -21,8 +21,8 @@ from ..driving.spans import narrowed
 from ..judging.live_check import Watch
 from ..worlds.kind import Setting
 from ..worlds.loops import own_loop
-from ..worlds.tracer.core_file import StoppedProcess, renumber_threads
-from ..worlds.world import TracedWorld
+from ..worlds.tracer.core_file import renumber_threads
+from ..worlds.world import StoppedProcess, TracedWorld
 
 CORES: Final = "cores"
 PATIENCE: Final = 300

@@ -1,7 +1,7 @@
 """The abilities of a world, and the refusal of tests that ask for more."""
 
 import sys
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
 from msgspec import Struct
@@ -14,6 +14,13 @@ from ..definition.network_names import CAPTURING, CARRIED, NETWORKS
 from ..definition.test import Test
 
 ELSEWHERE: Final = "use Linux in a container, a virtual machine or WSL"
+ON_APPLE_SILICON: Final = (
+    "on Apple silicon, which has no simulator for external servers, start a Linux container with "
+    "`--cap-add SYS_PTRACE`, and use --mode real --network proxies"
+)
+
+NetworkAdvice = Callable[[Collection[str], bool], str]
+"""Says how to get one of these networks, given whether the servers are external (network_advice.py)."""
 
 
 class Abilities(Struct, frozen=True, kw_only=True):
@@ -51,7 +58,12 @@ def of_processes(test: Test) -> Abilities:
     return Abilities(name=f"--network {test.network}", networks=NETWORKS, carried=carried, needs_linux=True, local=True)
 
 
-def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool) -> None:
+def networks_with(families: Collection[str]) -> list[str]:
+    """Return the networks of real mode that support all these fault types."""
+    return [name for name, carried in CARRIED.items() if carried.issuperset(families)]
+
+
+def require_world(able: Abilities, test: Test, advise: NetworkAdvice, *, capture: bool, keep_data: bool) -> None:
     """Raises UsageError unless the world can run here, in the test's network, and keep what is asked for."""
     if keep_data and not able.directories:
         raise UsageError(
@@ -71,32 +83,29 @@ def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool
             "--upgrade applies only to external servers that Splitbrain starts on this machine: remove the option"
         )
     if capture and not able.traced and not (able.local and test.network in CAPTURING):
-        raise UsageError(
-            f"--pcap: {able.name} does not support packet capture: use --mode real --network {' or '.join(CAPTURING)}"
-        )
+        advice = advise(CAPTURING, able.database)
+        raise UsageError(f"--pcap: {able.name} does not support packet capture: {advice}")
 
 
 def require_platform(able: Abilities, test: Test) -> None:
     """Raises UsageError if the world needs Linux, and this is another system."""
     if able.needs_linux and not sys.platform.startswith("linux"):
-        raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {ELSEWHERE}")
+        advice = f"{ELSEWHERE}; {ON_APPLE_SILICON}" if sys.platform == "darwin" and able.database else ELSEWHERE
+        raise UsageError(f"running servers as processes needs Linux, but this is {sys.platform}: {advice}")
 
 
-def require_families(able: Abilities, test: Test, families: Collection[str]) -> None:
+def require_families(able: Abilities, test: Test, families: Collection[str], advise: NetworkAdvice) -> None:
     """Raises UsageError unless the world has the packets, processes and programs that these families act on."""
     packets = [family for family in PACKETS if family in families and family not in able.carried]
     if packets:
-        networks = " or ".join(name for name in NETWORKS if CARRIED[name].issuperset(packets))
-        raise UsageError(
-            f"faults: {able.name} does not support {', '.join(packets)}: use --mode real --network {networks}"
-        )
+        advice = advise(networks_with(packets), able.database)
+        raise UsageError(f"faults: {able.name} does not support {', '.join(packets)}: {advice}")
     processes = [family for family in PROCESSES if family in families]
     if processes and not able.local:
         raise UsageError(f"faults: {able.name} has no local processes: use --mode real for {', '.join(processes)}")
     if able.database and "links.hold" in families and "links.hold" not in able.carried:
-        raise UsageError(
-            f"faults: {able.name} does not support links.hold: use --mode real with --network namespaces or proxies"
-        )
+        advice = advise(networks_with(["links.hold"]), able.database)
+        raise UsageError(f"faults: {able.name} does not support links.hold: {advice}")
     if "members" in families and not (able.database and able.local):
         raise UsageError(
             "faults: members applies only to external servers that Splitbrain starts on this machine: remove it"

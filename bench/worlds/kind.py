@@ -66,6 +66,8 @@ class WorldKind:
     """Opens a world whose nodes are objects of this process: monitors watch them, and their steps can be recorded."""
     can_be_simulated: bool = False
     """Whether the user is told after a failure that the same test runs with `--mode simulated`."""
+    machine_note: Callable[[], str] = lambda: ""
+    """Returns a note on what is weaker on this machine than on others, or ""."""
     own_faults: OwnFaults | None = None
     implied: tuple[str, ...] = ()
     """The options of a test that the system's name decides here, and that a command must leave out."""

@@ -105,8 +105,11 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
 def host_changes(recorded: Provenance, current: Provenance) -> list[str]:
     """Short phrases on how the machines differ. Most such changes leave a run as it is."""
     found = []
-    for name in (recorded.host | current.host) if recorded.host else ():
-        before, now = recorded.host.get(name, "none"), current.host.get(name, "none")
+    host = recorded.host
+    if host and "isolation" in current.host:
+        host = {"isolation": "namespaces"} | host  # Releases up to 0.8 had no other.
+    for name in (host | current.host) if host else ():
+        before, now = host.get(name, "none"), current.host.get(name, "none")
         if before == now:
             continue
         if name.endswith("features"):

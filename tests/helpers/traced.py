@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.worlds.tracer.isolation import has_random_addresses
 from splitbrain.bench.worlds.tracer.machine import Machine
 from splitbrain.bench.worlds.tracer.relay import Relay
-from splitbrain.bench.worlds.tracer.self_test import obstacle
+from splitbrain.bench.worlds.tracer.self_test import best_isolation, obstacle
 from splitbrain.bench.worlds.tracer.simulation import Simulation
 from splitbrain.support.units import SECOND
 
@@ -15,6 +16,12 @@ PROGRAMS = Path(__file__).parents[1] / "bench" / "worlds" / "traced_programs"
 ADDRESS = "198.19.7.1"
 
 needs_tracer = pytest.mark.skipif(bool(obstacle()), reason=obstacle())
+needs_namespaces = pytest.mark.skipif(
+    bool(obstacle()) or best_isolation() != "namespaces", reason="the simulator has no namespaces here"
+)
+needs_fixed_addresses = pytest.mark.skipif(
+    bool(obstacle()) or has_random_addresses(), reason="memory addresses are random here"
+)
 
 
 class Host:

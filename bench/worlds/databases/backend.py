@@ -20,7 +20,7 @@ from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.worker import Adapter, Place
 from ..processes.networks.link import FaultyNetwork
 from ..processes.workspace import Workspace
-from ..world import WorldRecord
+from ..world import StoppedProcess, WorldRecord
 from . import adapter_calls
 from .programs import chosen_programs, find
 from .server import LOOK, Server
@@ -117,7 +117,7 @@ class Backend(ABC):
     def block_writes(self, name: str, time: int) -> None:  # noqa: B027
         """See the lever `Writes`. Only a back end that fires the moment `writes` is asked."""
 
-    def release(self, name: str) -> list[int]:
+    def release(self, name: str) -> list[StoppedProcess]:
         """See `TracedWorld`. Only a back end with a tracer is asked."""
         raise NotImplementedError
 

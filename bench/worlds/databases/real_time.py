@@ -21,7 +21,14 @@ from ..processes.clients.launcher import Launcher, launcher_of
 from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.worker import Adapter, Place
 from ..processes.launch import dying_with_us
-from ..processes.networks.network import Loopback, Namespaces, Network, Proxies, network_of
+from ..processes.networks.network import (
+    Loopback,
+    Namespaces,
+    Network,
+    Proxies,
+    network_of,
+    require_for_external_servers,
+)
 from ..processes.shims.clock import ClockShim
 from ..processes.shims.disk import DiskShim
 from ..processes.shims.interceptor import Interceptor
@@ -41,6 +48,7 @@ class RealTime(Backend):
     network: Network
 
     def __init__(self, setting: Setting, workspace: Workspace) -> None:
+        require_for_external_servers(setting.test.network)
         super().__init__(setting, workspace)
         test, servers = setting.test, setting.deployment.servers
         seed = derive(test.seed, "network")

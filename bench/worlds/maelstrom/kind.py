@@ -15,6 +15,7 @@ from ..abilities import Abilities, of_processes
 from ..kind import Setting, WorldKind
 from ..provenance import Provenance, provenance
 from ..tracer.host import properties
+from ..tracer.self_test import isolation_note
 from ..tracer.tracer import VERSION, is_supported
 from ..world import World
 from .command import command_of, fingerprint
@@ -91,4 +92,5 @@ SIMULATED_KIND: Final = WorldKind(
     provenance=_simulated_provenance,
     open=_open_simulated,
     repeatable=True,
+    machine_note=isolation_note,
 )

@@ -6,22 +6,15 @@ show each thread twice.
 
 import mmap
 import struct
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
+
+from ..world import StoppedProcess
 
 _PT_NOTE: Final = 4
 _PLACE_OF_ID: Final = {1: 32, 3: 24}
 """Where `pr_pid` is in the notes NT_PRSTATUS and NT_PRPSINFO (sys/procfs.h)."""
-
-
-@dataclass(frozen=True)
-class StoppedProcess:
-    """`pid` is the process's id on this machine. `virtual_ids` maps each thread's `inner_id` to its id in the run."""
-
-    pid: int
-    virtual_ids: Mapping[int, int]
 
 
 def inner_id(thread: int | str) -> int:

@@ -8,7 +8,7 @@ from typing import Final
 
 from splitbrain.errors import UsageError, WorldError
 
-from .isolation import Isolation, allowed_isolations
+from .isolation import Isolation, allowed_isolations, has_random_addresses
 from .tracer import Tracer
 
 _ECHO: Final = ("/bin/sh", "-c", 'read -r line; echo "$line"')
@@ -24,6 +24,14 @@ def best_isolation() -> Isolation:
     """Return the first allowed isolation that works here, or else the last one, which needs the fewest rights."""
     *preferred, last = allowed_isolations()
     return next((each for each in preferred if not obstacle_to(each)), last)
+
+
+def isolation_note() -> str:
+    """Return a note on what is weaker if runs do without namespaces here; otherwise ""."""
+    if best_isolation() == "namespaces" or obstacle():
+        return ""
+    note = "simulating without Linux namespaces: no UDP or Compose"
+    return f"{note}, and random memory addresses can affect replays" if has_random_addresses() else note
 
 
 @cache

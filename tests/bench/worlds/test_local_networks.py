@@ -309,9 +309,9 @@ def test_a_switch_that_ends_ends_the_run() -> None:
 def test_a_machine_that_cannot_do_it_says_why(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lacking = dataclasses.replace(SWITCHED, tools=("no-such-tool",))
     monkeypatch.setitem(network.KINDS, "namespaces", lacking)
-    with pytest.raises(UsageError, match=r"no-such-tool not found .*: use --network loopback"):
+    with pytest.raises(UsageError, match=r"no-such-tool not found .*: install iproute2, util-linux; or use --network"):
         network_of("namespaces", ["a"], lambda _: None)
-    with pytest.raises(UsageError, match="use --network loopback"):
+    with pytest.raises(UsageError, match=f"or use --network {best()}$"):
         LocalWorld(example(network="namespaces"), deploy(2, None), system.fault_model)
     assert list(root.iterdir()) == []
 
@@ -327,7 +327,7 @@ def test_a_machine_that_cannot_do_it_says_why(root: Path, monkeypatch: pytest.Mo
         ({"faults": "packets.loss"}, "simulated mode does not support packets.loss: use --mode real --network prox"),
         (
             {"faults": "packets.corrupt,kill", "world": "local"},
-            "--network loopback does not support packets.corrupt: use",
+            "--network loopback does not support packets.corrupt: .*use --mode real --network namespaces$",
         ),
         (
             {"schedule": (Fault(unit=0, family="packets.bandwidth", at=0, lasts=1, bandwidth=1),)},

@@ -13,7 +13,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from traced import PROGRAMS, needs_tracer
+from traced import PROGRAMS, needs_fixed_addresses, needs_namespaces, needs_tracer
 
 from splitbrain.bench.worlds.provenance import Provenance, host_changes
 from splitbrain.bench.worlds.tracer.environment import of_program
@@ -62,6 +62,7 @@ def script(path: Path, text: str) -> Path:
     return path
 
 
+@needs_fixed_addresses
 def test_the_files_of_proc_are_equal_in_each_run(tmp_path: Path) -> None:
     of_process = "stat statm status io sched schedstat smaps smaps_rollup limits oom_score numa_maps mountinfo"
     files = (
@@ -132,6 +133,7 @@ def test_the_limit_of_open_files_holds_and_is_inherited(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("call", ["chown('.', 54321, -1)", "setuid(54321)", "setgid(54321)"])
+@needs_namespaces
 def test_an_ordinary_user_is_not_permitted_to_take_another_id(tmp_path: Path, call: str) -> None:
     program = f"import os\ntry: os.{call}\nexcept OSError as error: print(error.strerror)"
     as_user = ("unshare", "--map-user=1", "--map-group=1") if os.geteuid() == 0 else ()

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from traced import PROGRAMS, needs_tracer
+from traced import PROGRAMS, needs_fixed_addresses, needs_tracer
 
 from splitbrain.bench.worlds.tracer import self_test, tracer
 from splitbrain.bench.worlds.tracer.self_test import best_isolation
@@ -128,6 +128,7 @@ def test_a_loop_that_never_waits_is_paused_and_named(case: str, probe: str, tmp_
     assert [each[: len(remark)] for each in ended.remarks] == [remark]
 
 
+@needs_fixed_addresses
 def test_addresses_in_memory_come_from_the_seed(probe: str, tmp_path: Path) -> None:
     first, other = (traced(tmp_path, probe, "addresses", seed=seed).output.split() for seed in (1, 2))
     assert len({*first, *other}) == 6
@@ -152,6 +153,7 @@ def test_each_source_of_chance_comes_from_the_seed(probe: str, tmp_path: Path) -
     assert len({*first, *other}) == 10
 
 
+@needs_fixed_addresses
 def test_the_machine_looks_the_same_in_each_run(probe: str, tmp_path_factory: pytest.TempPathFactory) -> None:
     first, second = (traced(tmp_path_factory.mktemp(name), probe, "machine") for name in ("a", "longer"))
     assert first == second

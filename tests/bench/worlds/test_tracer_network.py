@@ -8,10 +8,11 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile, TemporaryDirectory
 
 import pytest
-from traced import ADDRESS, PROGRAMS, Host, needs_tracer
+from traced import ADDRESS, PROGRAMS, Host, needs_namespaces, needs_tracer
 
 from splitbrain.bench.worlds.tracer.limits import limits_in
 from splitbrain.bench.worlds.tracer.machine import Machine
+from splitbrain.bench.worlds.tracer.self_test import best_isolation
 
 pytestmark = needs_tracer
 
@@ -43,7 +44,11 @@ def run_on_other(host: Host, program: str, log: Path) -> str:
 
 @pytest.mark.parametrize(
     ("case", "address"),
-    [("addresses", LOOPBACK), ("datagrams", LOOPBACK), *((case, ADDRESS) for case in CASES)],
+    [
+        ("addresses", LOOPBACK),
+        pytest.param("datagrams", LOOPBACK, marks=needs_namespaces),
+        *(pytest.param(case, ADDRESS, marks=[needs_namespaces] if "datagrams" in case else []) for case in CASES),
+    ],
 )
 def test_sockets_behave_as_on_linux(case: str, address: str, host: Host) -> None:
     program = (*PYTHON, str(PROGRAMS / "sockets.py"), case)
@@ -133,7 +138,7 @@ def test_the_user_s_folders_there_stay_visible_and_survive_a_restart(place: str,
         assert Path(folder, "data").read_text() == "kept"
 
 
-@pytest.mark.parametrize(("size", "is_copy"), [(10, True), (100_000, False)])
+@pytest.mark.parametrize(("size", "is_copy"), [(10, True), (100_000, best_isolation() == "translation")])
 def test_the_user_s_files_in_tmp_stay_visible(size: int, is_copy: bool, host: Host) -> None:
     with NamedTemporaryFile(dir="/tmp") as file:
         Path(file.name).write_bytes(bytes(size))
@@ -146,7 +151,9 @@ def test_the_user_s_files_in_tmp_stay_visible(size: int, is_copy: bool, host: Ho
     [
         ("print('verify failed: certificate has expired')", "date, 2030-01-01 (change it with --date"),
         ("socket.gethostbyname('absent.invalid')", "looked up a host name"),
-        ("socket.socket(type=socket.SOCK_DGRAM).sendto(b'', ('239.1.1.1', 9))", "multicast"),
+        pytest.param(
+            "socket.socket(type=socket.SOCK_DGRAM).sendto(b'', ('239.1.1.1', 9))", "multicast", marks=needs_namespaces
+        ),
     ],
 )
 def test_a_limit_is_named(program: str, limit: str, host: Host, tmp_path: Path) -> None:
@@ -158,6 +165,7 @@ def test_a_limit_is_named(program: str, limit: str, host: Host, tmp_path: Path) 
 @pytest.mark.parametrize(
     ("family", "bound", "called"), [(2, "", ADDRESS), (10, "::", "::1"), (10, "", "::ffff:7f00:1")]
 )
+@needs_namespaces
 def test_sockets_that_share_a_port_get_the_same_datagrams_in_each_run(
     family: int, bound: str, called: str, tmp_path: Path
 ) -> None:

@@ -14,9 +14,11 @@ from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
 
 from ....definition.network_names import CARRIED
+from ...remedies import namespace_remedy, proxy_remedy
 from .helper_client import Between
 from .link import FaultyNetwork
 from .nft import TABLES
+from .proxy_probe import proxy_obstacle
 from .wires import LOOPBACK, Place, new_socket
 
 
@@ -52,6 +54,8 @@ BRIDGED: Final = NetworkKind(
 KINDS: Final = {kind.name: kind for kind in (SWITCHED, BRIDGED)}
 BEST: Final = ("namespaces", "nftables", "loopback")
 """What `auto` stands for: the first of them that works here."""
+BEST_EXTERNAL: Final = ("namespaces", "nftables", "proxies", "loopback")
+"""The same for external servers, which cannot be partitioned on the loopback interface."""
 WAYS: Sequence[Sequence[str]] = (("unshare", "--net"), ("unshare", "--user", "--map-root-user", "--net"))
 """How to come to a namespace: as root, or as anybody where the kernel allows that."""
 
@@ -141,7 +145,7 @@ class Namespaces:
         self.wire = CARRIED[kind.name]
         self._way, reason = _way_in(kind)
         if reason:
-            raise UsageError(f"--network {kind.name} is unavailable: {reason}: use --network loopback")
+            raise _unavailable(kind.name, reason, external=False)
         file = None if capture is None else str(capture.absolute())
         self._between = Between(kind.name, self._way, kind.module, own, tuple(nodes), seed, file)
         self._places: dict[str, tuple[str, str]] = self._between.ready
@@ -245,14 +249,36 @@ class Proxies:
         self._between.close()
 
 
-def missing(name: str = SWITCHED.name) -> str:
-    """What this machine lacks for the network of that name, in one line; "" if nothing."""
+def missing(name: str = SWITCHED.name, *, external: bool = False) -> str:
+    """What this machine lacks for the network of that name, in one line; "" if nothing.
+
+    Python nodes connect to their proxies directly, but the connections of `external` servers must be redirected.
+    """
+    if name == "proxies" and external:
+        return proxy_obstacle()
     return _way_in(KINDS[name])[1] if name in KINDS else ""
 
 
-def best() -> str:
+def best(*, external: bool = False) -> str:
     """The name of the best network that this machine can have, as is found by trying."""
-    return next(name for name in BEST if not missing(name))
+    return next(name for name in (BEST_EXTERNAL if external else BEST) if not missing(name, external=external))
+
+
+def enabling_step(name: str) -> str:
+    """Return the step that makes a `missing` network available, as a clause."""
+    if name == "proxies":
+        return proxy_remedy()
+    kind = KINDS[name]
+    if not all(map(shutil.which, kind.tools)):
+        return f"install {kind.packages}"
+    has_namespaces = any(_probe(*way, "true").returncode == 0 for way in WAYS)
+    return "use a kernel with veth, bridge and nftables support" if has_namespaces else namespace_remedy()
+
+
+def require_for_external_servers(name: str) -> None:
+    """Raises UsageError if this machine cannot connect external servers with this network."""
+    if reason := missing(name, external=True):
+        raise _unavailable(name, reason, external=True)
 
 
 def network_of(
@@ -262,6 +288,13 @@ def network_of(
     if name in KINDS:
         return Namespaces(nodes, own, seed, capture, KINDS[name])
     return Proxies(nodes, own, seed) if name == "proxies" else Loopback()
+
+
+def _unavailable(name: str, reason: str, *, external: bool) -> UsageError:
+    other = best(external=external)
+    limit = ", which has no partitions" if external and other == "loopback" else ""
+    advice = f"{enabling_step(name)}; or use --network {other}{limit}"
+    return UsageError(f"--network {name} is unavailable: {reason}: {advice}")
 
 
 def _way_in(kind: NetworkKind) -> tuple[Sequence[str], str]:

@@ -20,8 +20,9 @@ from typing import Final
 from splitbrain.errors import UsageError, WorldError
 from splitbrain.support.linux import pidfd_open
 
-from ..networks.wires import Place
 from . import seccomp
+
+Place = tuple[str, int]
 
 _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 _CALL: Final = struct.Struct("=QI4xi12x6Q")

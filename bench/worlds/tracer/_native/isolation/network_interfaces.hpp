@@ -14,7 +14,9 @@ struct NetworkInterface {
     bool is_loopback() const { return index == 1; }
     uint32_t netmask() const { return htonl(UINT32_MAX << (32 - prefix_bits)); }
     uint32_t broadcast() const { return is_loopback() ? 0 : address | ~netmask(); }
-    uint32_t flags() const { return IFF_UP | IFF_RUNNING | (is_loopback() ? IFF_LOOPBACK : IFF_BROADCAST | IFF_MULTICAST); }
+    uint32_t flags() const {
+        return IFF_UP | IFF_RUNNING | (is_loopback() ? IFF_LOOPBACK : IFF_BROADCAST | IFF_MULTICAST);
+    }
     int mtu() const { return is_loopback() ? 65536 : 1500; }
     uint16_t hardware_type() const { return is_loopback() ? ARPHRD_LOOPBACK : ARPHRD_ETHER; }
     std::string hardware_address() const {
@@ -32,8 +34,9 @@ inline void fill_network_folder(const std::string& folder) {
     const std::string counters = " 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n";
     write_file(folder + "/dev", "Inter-|\n face |\n    lo:" + counters + "  eth0:" + counters);
     write_file(folder + "/if_inet6", is_former ? "" : "00000000000000000000000000000001 01 80 10 80       lo\n");
-    write_file(folder + "/route", "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n"
-                                  "eth0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n");
+    write_file(folder + "/route",
+               "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n"
+               "eth0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n");
     for (auto name : {"/udp", "/udp6", "/raw", "/raw6", "/ipv6_route", "/arp", "/netstat", "/snmp"})
         write_file(folder + name, "");
 }
@@ -68,7 +71,8 @@ inline std::optional<std::string> netlink_dump(uint32_t host, const std::string&
     bool is_known = type == RTM_GETLINK || type == RTM_GETADDR || type == RTM_GETROUTE;
     if (!is_known || !(header.nlmsg_flags & NLM_F_DUMP)) return std::nullopt;
     auto message = [&](uint16_t type, const std::string& body) {
-        return bytes_of(nlmsghdr{uint32_t(NLMSG_LENGTH(body.size())), type, NLM_F_MULTI, header.nlmsg_seq, port}) + body;
+        uint32_t size = NLMSG_LENGTH(body.size());
+        return bytes_of(nlmsghdr{size, type, NLM_F_MULTI, header.nlmsg_seq, port}) + body;
     };
     std::string response;
     for (const NetworkInterface& link : interfaces_of(host))

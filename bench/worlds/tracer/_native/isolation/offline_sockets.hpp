@@ -114,7 +114,8 @@ private:
         }
         std::string request = load_bytes(thread, buffers_of(thread));
         auto response = netlink_dump(thread.process.host, request, port);
-        if (!response) isolation->require_namespaces(owner_name(thread) + " sent a netlink request other than a listing");
+        if (!response)
+            isolation->require_namespaces(owner_name(thread) + " sent a netlink request other than a listing");
         note_sent(thread.node(), request.size());
         note_progress(thread);
         send(*copy_of(thread, thread.argument(0)), response->data(), response->size(), MSG_DONTWAIT);

@@ -18,7 +18,9 @@ inline std::string real_path_for(const Thread& thread, const std::string& given,
     if (given.empty()) return given;
     std::string start = given[0] == '/' ? "/" : directory_path(thread, directory);
     if (!begins_with(start, "/")) return given;  // The kernel will refuse the descriptor.
-    std::string real = paths.to_real(thread.process.host, join_path(paths.to_virtual(start), given), access);
+    // The kernel tells a script its real path, from which the script may derive others.
+    std::string path = paths.is_private(given) ? paths.to_virtual(given) : given;
+    std::string real = paths.to_real(thread.process.host, join_path(paths.to_virtual(start), path), access);
     return real == join_path(start, given) ? given : real;
 }
 

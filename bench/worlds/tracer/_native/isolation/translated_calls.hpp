@@ -80,6 +80,10 @@ inline void keeps_user(Thread& thread) {
             isolation->require_namespaces(name_of(thread.process.host) + " switched from root to another user");
 }
 
+inline void changes_root(Thread& thread) {
+    isolation->require_namespaces(name_of(thread.process.host) + " used chroot");
+}
+
 constexpr Word open_for_writing = O_WRONLY | O_RDWR | O_TRUNC;
 
 inline const std::vector<TranslatedCall> translated_calls = {
@@ -103,7 +107,7 @@ inline const std::vector<TranslatedCall> translated_calls = {
     {{SYS_readlink}, {reads({0}), returns_path(1)}},
     {{SYS_readlinkat}, {reads({1, 0}), returns_path(2)}},
     {{SYS_getcwd}, {returns_path(0)}},
-    {{SYS_chroot}, {[](Thread& thread) { isolation->require_namespaces(name_of(thread.process.host) + " used chroot"); }}},
+    {{SYS_chroot}, {changes_root}},
 
     {{SYS_getpid}, {[](Thread& thread) { answer(thread, process_ids.to_virtual(thread.process.id)); }}},
     {{SYS_gettid}, {[](Thread& thread) { answer(thread, process_ids.to_virtual(thread.id)); }}},

@@ -75,7 +75,8 @@ public:
     }
 
     int copy_descriptor(const Process& process, int descriptor) override {
-        return channel_ ? channel_->copy(process, descriptor) : syscall(SYS_pidfd_getfd, *process.handle, descriptor, 0);
+        if (channel_) return channel_->copy(process, descriptor);
+        return syscall(SYS_pidfd_getfd, *process.handle, descriptor, 0);
     }
 
     std::vector<sock_filter> filter_rules() const override {

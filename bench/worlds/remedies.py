@@ -1,14 +1,13 @@
-"""Says how to allow the tracer on a machine that forbids something that it needs."""
+"""Says how to allow the tracer, namespaces or proxies on a machine that forbids them."""
 
 import os
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from .isolation import VARIABLE, allowed_isolations
-
 DOCKER: Final = " ".join(f"--security-opt {name}=unconfined" for name in ("seccomp", "apparmor", "systempaths"))
 UBUNTU: Final = "kernel.apparmor_restrict_unprivileged_userns"
+_KUBERNETES: Final = "run/secrets/kubernetes.io"
 _SETTINGS: Final = (
     ("namespace", "user.max_user_namespaces", "0", "15000"),
     ("namespace", "kernel.unprivileged_userns_clone", "0", "1"),
@@ -38,14 +37,22 @@ def remedy(obstacle: str, root: Path = Path("/")) -> str:
     return sysctl or f"on Ubuntu, run `sudo sysctl {UBUNTU}=0`; {in_docker}"
 
 
-def namespaces_required(subject: str) -> str:
-    """Return the error message for a subject such as "n1 used UDP, which", with the setting that enables it."""
-    step = remedy("forbids namespaces") if "namespaces" in allowed_isolations() else f"unset {VARIABLE}"
-    return f"{subject} can be simulated only with Linux namespaces: {step}"
+def namespace_remedy() -> str:
+    return remedy("forbids namespaces")
+
+
+def proxy_remedy(root: Path = Path("/")) -> str:
+    """Return the step that allows `pidfd_getfd`, with which real mode redirects connections to proxies."""
+    if _setting(root, "kernel.yama.ptrace_scope") in ("2", "3"):
+        return remedy("forbids ptrace", root)
+    if (root / _KUBERNETES).exists():
+        return "start the container with `securityContext: {capabilities: {add: [SYS_PTRACE]}}`"
+    step = "start the container with `--cap-add SYS_PTRACE`"
+    return step if _options_of_container(root) else f"use Linux 5.6 or later; in Docker, {step}"
 
 
 def _options_of_container(root: Path) -> str:
-    if (root / "run/secrets/kubernetes.io").exists():
+    if (root / _KUBERNETES).exists():
         return "securityContext: {privileged: true}"
     if (root / "run/.containerenv").exists():  # Podman
         return DOCKER.replace("systempaths=unconfined", "unmask=ALL")

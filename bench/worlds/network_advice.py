@@ -1,0 +1,19 @@
+"""Names a step that gives a test the network that it needs. Only options that work on this machine are suggested."""
+
+import sys
+from collections.abc import Collection
+
+
+def network_advice(networks: Collection[str], external: bool) -> str:
+    """Return a clause such as "use --mode real --network proxies". `external` is False for Python nodes."""
+    if not sys.platform.startswith("linux"):
+        return f"on Linux, use --mode real --network {' or '.join(networks)}"
+    from .processes.networks.network import enabling_step, missing  # They need Linux.
+    from .tracer.self_test import obstacle
+
+    if working := [name for name in networks if not missing(name, external=external)]:
+        return f"use --mode real --network {' or '.join(working)}"
+    easiest = next(iter(networks))
+    step = f"{enabling_step(easiest)}, and use --mode real --network {easiest}"
+    can_simulate = "proxies" in networks and not obstacle()  # The simulator has the same faults as proxies.
+    return f"use --mode simulated without --network; or {step}" if can_simulate else step
