@@ -17,8 +17,11 @@ def stale_read(run: RunResult) -> bool:
         return False
     # A server that returns needs a moment to learn what has happened.
     absences = [(began, ended + SECOND) for began, ended in _periods(run, "pause", "partition")]
-    for evidence in _evidence(run, "stale read"):
+    for evidence in _evidence(run, "stale read", "stale read or lost write"):
         read = run.history.operations[evidence.culprit]
+        reads = [each for each in run.history.by_key[read.key] if each.f == read.f and each.outcome == "ok"]
+        if evidence.anomaly != "stale read" and reads[-1].output == read.output:
+            continue  # The old value stays, so the write may be lost.
         writes = [each for each in evidence.operations if _wrote(each) and each.precedes(read)]
         if any(began <= write.invoked and read.invoked <= ended for write in writes for began, ended in absences):
             return True
@@ -103,7 +106,7 @@ def log_not_replayed(run: RunResult) -> bool:
 
 def lost_after_power_failure(run: RunResult) -> bool:
     """A read misses an acknowledged write, in a run with a power failure."""
-    return bool(_evidence(run, "lost write", "stale read") and _periods(run, "power"))
+    return bool(_evidence(run, "lost write", "stale read", "stale read or lost write") and _periods(run, "power"))
 
 
 def _crashed_with(run: RunResult, *texts: str) -> bool:

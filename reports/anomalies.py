@@ -9,20 +9,18 @@ from typing import Final
 MEANINGS: Final[Mapping[str, str]] = {
     "stale read": "A read returned an old value, although a newer write had been acknowledged before the read began.",
     "lost write": (
-        "A write that was acknowledged or read is gone: the last read misses it, or later writes "
-        "build on the value before it."
+        "A write that was acknowledged or read is gone: a later update builds on the value before it, or every "
+        "server misses it after recovery."
     ),
     "stale read or lost write": (
-        "A read missed an acknowledged write. The run stopped before later reads could show whether it was lost."
+        "A read missed an acknowledged write. No later operation shows whether the store still had it."
     ),
     "value nobody wrote": "An operation returned a value that was never written.",
     "value of another key": (
         "An operation returned a value that was never written to this key, but was written to one other key."
     ),
     "read before its write": "A value was read before its only write was invoked.",
-    "refused, yet visible": (
-        "The system reported that an operation failed, but its effect was observed or would explain a violation."
-    ),
+    "refused, yet visible": ("The system reported that an operation failed, but its value was observed."),
     "two successful compare-and-sets of one value": (
         "Two clients both replaced the same value, which was written once."
     ),

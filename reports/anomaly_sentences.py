@@ -305,7 +305,8 @@ def _did(case: Case, operation: Operation) -> str:
     seen = shown(operation)
     if seen is None:
         asked = f"{request(operation, 40)}{_of_key(case, ' on ')}"
-        got = show(operation.output) if isinstance(operation.output, bool) else answer(operation, 60)
+        response = answer(operation, 60, has_result=operation == case.culprit and bool(case.answers))
+        got = show(operation.output) if isinstance(operation.output, bool) else response
         return f"process {operation.process}'s {asked} returned {got}{_at(case, operation)}"
     what = f"{_of_key(case, ' ', ' =')} {show(seen.value, 40)}"
     verb = "read" if operation.f in ("read", "get") else "observed"

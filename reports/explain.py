@@ -276,7 +276,7 @@ def _elsewhere(evidence: Evidence, history: History) -> Operation | None:
 
 def _refusals(evidence: Evidence, operations: Sequence[Operation]) -> tuple[Operation, ...]:
     """The refused writes that the checker has added to evidence without a pattern, because they would explain it."""
-    if UNNAMED not in (evidence.anomaly, evidence.formerly):
+    if UNNAMED not in (evidence.anomaly, evidence.formerly) and evidence.formerly != "refused, yet visible":
         return ()
     return tuple(each for each in operations if each.index in evidence.context and each.outcome == "fail")
 
@@ -313,7 +313,7 @@ def _row(
         index=operation.index,
         client=f"process {operation.process}",
         request=request(operation, width),
-        answer=answer(operation, width),
+        answer=answer(operation, width, has_result=operation.index == evidence.culprit and bool(evidence.answers)),
         time=clock.between(operation.invoked, operation.completed),
         remark="; ".join(remarks),
         culprit=operation.index == evidence.culprit,

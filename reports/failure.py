@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, Protocol
 
+from splitbrain.checkers.models.stale_or_lost import LOST, STALE, UNDECIDED
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
@@ -17,7 +18,6 @@ from .suspects import named_operations
 
 FailureKind = Literal["answer", "crash", "invariant", "check", "liveness"]
 
-LOST, STALE, UNDECIDED = "lost write", "stale read", "stale read or lost write"
 MISSED_WRITES: Final = (LOST, STALE, UNDECIDED)
 """The names for a read that misses a write. Later reads decide between them."""
 LONGEST_TERM: Final = 3
@@ -76,6 +76,11 @@ class Failure:
         """The operations that show a wrong answer."""
         return () if self.evidence is None else self.evidence.operations
 
+    def has_key(self, key: str) -> bool:
+        """Whether a regression test that stores this key guards against the failure."""
+        anomalies = MISSED_WRITES if self.anomaly in MISSED_WRITES else ()
+        return key in (self.key, *(f"{self.finder}: {each}" for each in anomalies))
+
     def is_same(self, other: "Failure | None") -> bool:
         """Whether the other failure is this bug, so that its run may replace this one.
 
@@ -106,6 +111,12 @@ class Failure:
 def failure_of(run: Graded) -> Failure | None:
     """The failure that is shown and shrunk; None unless the run is invalid or crashed."""
     return next(failures_of(run), None)
+
+
+def anomaly_of(run: Graded) -> str:
+    """The anomaly of the run's failure; "" if it has none."""
+    failure = failure_of(run)
+    return failure.anomaly if failure else ""
 
 
 def failures_of(run: Graded) -> Iterator[Failure]:
@@ -192,7 +203,8 @@ def _of_answer(verdict: Verdict, run: Graded) -> Failure:
     words = f"{verdict.checker}: {reason}{_shown_by(operation)}"
     is_term = "…" not in reason and len(reason.split()) <= LONGEST_TERM
     name = anomaly if operation else words if is_term else verdict.checker
-    return Failure("answer", Origin(verdict.checker, reason), name, time, words, verdict, evidence, anomaly, operation)
+    origin = Origin(verdict.checker, STALE if reason == UNDECIDED else reason)
+    return Failure("answer", origin, name, time, words, verdict, evidence, anomaly, operation)
 
 
 def _of_crash(crash: Crash) -> Failure:

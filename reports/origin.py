@@ -6,6 +6,8 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from splitbrain.checkers.models.stale_or_lost import STALE, UNDECIDED
+
 CRASH: Final = "crash"
 LIVENESS: Final = "liveness"
 
@@ -39,6 +41,8 @@ class Origin(msgspec.Struct, frozen=True, omit_defaults=True, order=True):
 
         Edits move lines. Which operation a stuck system fails to serve first is a matter of chance.
         """
+        if self.reason == UNDECIDED:  # Release 0.8 stored this as a separate failure.
+            return replace(self, reason=STALE)
         return Origin(LIVENESS) if self.finder == LIVENESS else replace(self, line=0)
 
 

@@ -197,7 +197,7 @@ def _wrong_answer(
     earlier = [each for each in earlier if _value_after(each) in evidence.answers] or earlier
     if culprit is not None and (chain := skipped_write(culprit, others, evidence.operations)):
         earlier = [chain[1]]
-    response = None if culprit is None else answer(culprit, 200)
+    response = None if culprit is None else answer(culprit, 200, has_result=bool(evidence.answers))
     return Violation(
         kind=kind,
         found_by=verdict.checker,

@@ -166,8 +166,11 @@ def noun(operation: Operation, limit: int = 60) -> str:
     return f"{what} of {given}" if given else what
 
 
-def answer(operation: Operation, limit: int = 60) -> str:
-    """The response as displayed: a value, `ok`, `failed`, `mismatch` or `no response`."""
+def answer(operation: Operation, limit: int = 60, *, has_result: bool = False) -> str:
+    """The response as displayed: a value, `ok`, `failed`, `mismatch` or `no response`.
+
+    `has_result` says that this kind of operation returns a value, so that no output means null.
+    """
     if operation.outcome == "info" or is_timed_out(operation):
         return "no response"
     if operation.outcome == "fail":
@@ -179,7 +182,7 @@ def answer(operation: Operation, limit: int = 60) -> str:
         return OK if operation.output else "mismatch"
     if operation.f in ("create", "put-if", "delete-if") and isinstance(operation.output, bool):
         return OK if operation.output else "condition not met"
-    if operation.output is None and operation.f not in (*READS, "dequeue", "pop"):
+    if operation.output is None and not has_result and operation.f not in (*READS, "dequeue", "pop", "peek"):
         return OK
     return show(operation.output, limit)
 

@@ -48,7 +48,10 @@ def test_everything_is_seen_in_a_line() -> None:
     assert repr(result).startswith("<RunResult: ping_pong, seed 1: valid, ")
     assert len(repr(result)) < 200
     assert repr(result.record).startswith("<RunRecord: valid, ")
-    assert repr(splitbrain.check(INVALID).evidence[0]) == "<Evidence: lost write on key 'x', operations 0, 1, 2>"
+    assert (
+        repr(splitbrain.check(INVALID).evidence[0])
+        == "<Evidence: stale read or lost write on key 'x', operations 0, 1, 2>"
+    )
     assert repr(splitbrain.register()) == "<Model: register, with read, write>"
 
 

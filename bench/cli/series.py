@@ -131,6 +131,8 @@ class Series:
         unpassed = self.tally.grades.keys() - {"valid"}
         if not self.is_complete or not unpassed or not unpassed.issubset(INCONCLUSIVE) or objection_to(self.tally):
             return []
+        if not all(group.is_inconclusive for group in self.tally.groups.values()):  # Some may hide a failure.
+            return []
         advice = f"`splitbrain campaign` allows up to {1 / ONE_IN:.0%} of them"
         return [Line(f"note: any inconclusive run gives exit code {NOT_A_PASS}; {advice}", "dim")]
 

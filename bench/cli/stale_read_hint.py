@@ -4,8 +4,8 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.models.stale_or_lost import MAYBE_STALE
 from splitbrain.errors import SplitbrainError
-from splitbrain.reports.failure import STALE, UNDECIDED
 from splitbrain.reports.summary import Line
 from splitbrain.reports.violation import Violation
 from splitbrain.systems import large_values
@@ -19,7 +19,7 @@ from ..driving.replay_command import command
 
 def stale_read_hint(test: Test, violation: Violation | None) -> list[Line]:
     """The line with the command for that search, if clients ask several servers and the system serves the workload."""
-    if violation is None or violation.kind not in (STALE, UNDECIDED) or test.requests:
+    if violation is None or violation.kind not in MAYBE_STALE or test.requests:
         return []
     options = tuple(each for each in test.options if each != (large_values.OPTION, "large"))
     with suppress(SplitbrainError):

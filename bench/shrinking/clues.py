@@ -7,10 +7,11 @@ from itertools import islice
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE
 from splitbrain.checkers.verdict import Evidence
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import REQUESTS
-from splitbrain.reports.failure import LOST, STALE, UNDECIDED, Failure, FailureKind, failure_of
+from splitbrain.reports.failure import Failure, FailureKind, failure_of
 from splitbrain.reports.named_values import atoms, named_by
 from splitbrain.reports.record import Finding
 from splitbrain.systems.database import READS
@@ -96,21 +97,18 @@ def is_named_at_once(clues: Clues) -> bool:
     proof = _proof(failure_of(clues.run))
     if proof is None or proof.anomaly == LOST:
         return False
-    if proof.anomaly == STALE and not _first_read(_newest(proof), proof, clues.run.history.operations):
-        return False
     return clues.end == _end_of(proof.operations)
 
 
 def with_later_value(failed: RunResult, trial: RunResult | None) -> Iterator[Test]:
     """The trial with one more write and read, if its stale read is called a lost write only because it was cut short.
 
-    In the whole run, clients went on and overwrote the key (checkers/models/stale_or_lost.py).
+    In the whole run, clients went on and overwrote the key before the final reads (bench/judging/lost_writes.py).
     """
     if trial is None or not (trial.test.requests or trial.plan.walk):
         return
     wanted, proof = _proof(failure_of(failed)), _proof(failure_of(trial))
-    misnamed = (LOST, UNDECIDED) if trial.plan.walk else (LOST,)  # A walk may stop at its violation.
-    if wanted is None or proof is None or wanted.anomaly != STALE or proof.anomaly not in misnamed:
+    if wanted is None or proof is None or wanted.anomaly not in MAYBE_STALE or proof.anomaly != LOST:
         return
     test = trial.test
     if trial.plan.walk:  # A walk makes its own requests, so they must be fixed before any can be added.
@@ -178,36 +176,11 @@ def _proof(failure: Failure | None) -> Evidence | None:
 def _witnesses(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Operation]:
     """The answers beside the evidence that give the anomaly its name. Without them a trial has another cause.
 
-    A write is lost if the next answer lacks it too. A read is stale if somebody has read the writes, or else
-    if a later read finds yet another value.
+    A write may be lost because the next read lacks it too. A stale read is the same failure without its witness.
     """
     if proof.anomaly == LOST:
         end = _end_of(proof.operations)
         yield from islice((each for each in _other_reads(proof, operations) if each.invoked > end), 1)
-    elif proof.anomaly == STALE:
-        yield from filter(None, (_first_read(each, proof, operations) for each in proof.operations))
-        if not _first_read(_newest(proof), proof, operations):
-            yield from _next_value(proof, operations)
-
-
-def _next_value(proof: Evidence, operations: Sequence[Operation]) -> Sequence[Operation]:
-    """The first write of the evidence's key that somebody has read after the wrong answer, and that read."""
-    end, shown = _end_of(proof.operations), {each.index for each in proof.operations}
-    writes = [each for each in operations if each.key == proof.key and each.f not in READS and each.index not in shown]
-    by_value = {value: each for each in writes for value in [*atoms(each.input)][-1:]}
-    later = (each for each in _other_reads(proof, operations) if each.invoked > end)
-    return next(((by_value[value], each) for each in later for value in atoms(each.output) if value in by_value), ())
-
-
-def _newest(proof: Evidence) -> Operation:
-    """The write that the wrong answer has missed."""
-    return max(proof.operations, key=lambda each: (each.index != proof.culprit, each.invoked))
-
-
-def _first_read(write: Operation, proof: Evidence, operations: Sequence[Operation]) -> Operation | None:
-    """The first read of the value that an operation of the evidence has written."""
-    written = set([*atoms(write.input)][-1:])
-    return next((each for each in _other_reads(proof, operations) if written & {*atoms(each.output)}), None)
 
 
 def _other_reads(proof: Evidence, operations: Sequence[Operation]) -> Iterator[Operation]:

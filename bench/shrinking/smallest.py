@@ -8,6 +8,7 @@ from typing import Final
 
 import msgspec
 
+from splitbrain.reports.failure import anomaly_of
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.record import Size
 from splitbrain.reports.trace.from_history import story_of_history
@@ -74,6 +75,7 @@ class Shrinking:
             minimal,
             trial_log=self.smallest.record.event_log,
             blamed=len(plan.blamed),
+            anomaly=anomaly_of(self._recorded),
             carried_on=self._carried_on,
             place=f"in the original run, {place}" if plan.walk and place else "",
         )

@@ -3,15 +3,20 @@
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from copy import copy
+from dataclasses import replace as replace_data
 from functools import partial
 from itertools import chain, takewhile, tee
 from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.reports.failure import anomaly_of
+
 from ..allowance import OutOfTime
 from ..definition.test import Test, run_id
 from ..investigation import Investigation, expected_cost
+from ..judging.lost_writes import named_as
+from ..judging.stages import Verdicts
 from ..run import RunResult
 from .checkpoint import Checkpoint
 from .clues import with_later_value
@@ -130,11 +135,23 @@ class Trials:
         self.events_left -= TRY + (0 if result is None else result.events)
         fails = result is not None and self._investigation.is_reproduction(result)
         if fails:
+            assert result is not None
+            result = _with_original_name(result, self.failed)
             self.result, self.checkpoint.smallest = result, test
         self.checkpoint.tried.add(run_id(test))
         if result is not None:
             self._tell(result)
         return fails
+
+
+def _with_original_name(trial: RunResult, original: RunResult) -> RunResult:
+    if anomaly_of(trial) == anomaly_of(original):
+        return trial
+    verdicts = named_as(Verdicts(trial.verdicts), anomaly_of(original)).verdicts
+    sentence = trial.record.sentence
+    for old, new in zip(trial.verdicts, verdicts, strict=True):
+        sentence = sentence.replace(old.reason, new.reason)
+    return replace_data(trial, verdicts=verdicts, record=replace(trial.record, sentence=sentence))
 
 
 def _after_a_pass(begin: Callable[[], Proposals], answers: Sequence[bool]) -> Iterator[Test]:

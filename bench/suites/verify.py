@@ -12,7 +12,7 @@ from typing import Final, Unpack
 
 from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.digest import counterexample, failure_facts
-from splitbrain.reports.failure import EXCUSED, failure_of
+from splitbrain.reports.failure import EXCUSED, anomaly_of, failure_of
 from splitbrain.reports.run_text import run_lines
 from splitbrain.reports.summary import violation_lines
 from splitbrain.reports.trace.table import WIDTH
@@ -112,7 +112,7 @@ def _with_variants(passed: RunResult, kept_for: str) -> RunResult:
     moved = at_present_sites(passed, _run_variant) if lost else ()
     for result in chain(moved, map(_run_variant, variants(passed.test)) if kept_for else ()):
         failure = failure_of(result)
-        is_wrong = failure is not None and (failure.key == kept_for or not may_lack_requests(result))
+        is_wrong = failure is not None and (failure.has_key(kept_for) or not may_lack_requests(result))
         may_be_wrong = "risky-move" in result.record.doubts or "unclear-response" in result.record.doubts
         if is_wrong or may_be_wrong or result.grade == "interrupted":
             return result
@@ -239,7 +239,7 @@ def _kept(result: RunResult, runs: Path, investigation: Investigation) -> RunRes
     test = result.test
     where = place(runs, CAMPAIGN, test)
     if kind_of_test(test).repeatable and result.grade != "unknown":
-        recording = Recording(result.plan, replay_command(where))
+        recording = Recording(result.plan, replay_command(where), anomaly=anomaly_of(result))
         saved = investigation.save(result, lambda: run(test, where, recording=recording))
         if not isinstance(saved, NotSaved):
             return saved

@@ -412,9 +412,12 @@ class _Linearizable(Struct, frozen=True):
             from .evidence.allowed_answers import with_answers_at_ties
             from .evidence.confirm import when
             from .evidence.other_keys import with_other_keys
+            from .evidence.witnessed_losses import with_loss_first
 
             found = sorted((each.evidence for each in judgements if each.evidence is not None), key=when)[:REPORTED]
-            found = [with_other_keys(each, history) for each in found]
+            invalid_keys = [each.key for each in judgements if each.validity is Validity.INVALID]
+            found = with_loss_first(self.model, history, invalid_keys, found, Deadline(budget).share(PATIENCE))
+            found = [with_other_keys(each, history) for each in found[:REPORTED]]
             if has_ties:
                 clock = Deadline(budget).share(PATIENCE)
                 found = [with_answers_at_ties(self.model, recorded.operations, each, clock) for each in found]

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from splitbrain.errors import OperationError
 from splitbrain.histories.operation import Operation
 
-from .model import ANY, Adapted, Model, State, Step
+from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed
 from .programs import Do, Instruction, Programmed
 from .step_kinds import kind
@@ -28,6 +28,7 @@ def counter(initial: int = 0) -> Model:
         is_reset=lambda operation: operation.f == "set",
         observes=observes,
         blind=blind,
+        anomaly=anomaly,
         adapt=lambda model, history: Adapted(model, renamed(history, {"get": "read"})),
         others=frozenset({"get"}),
         summary="initially 0; add an integer; inc and decr by an integer or by 1; read → the sum",
@@ -79,6 +80,22 @@ def blind(operation: Operation) -> Operation | None:
     if operation.outcome != "ok" or not _answered(operation) or type(operation.output) is not int:
         return None
     return replace(operation, f="set", input=operation.output, output=None)
+
+
+def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+    """Name the anomaly of a counter that only grows, by the sums that its updates returned."""
+    updates = [each for each in operations if each.f != "read" and each.outcome != "fail"]
+    total = culprit.output
+    if not isinstance(total, int) or any(each.f == "set" or change(each) <= 0 for each in updates):
+        return unnamed(culprit, kept, operations)
+    others = [(each, each.output) for each in updates if isinstance(each.output, int) and each.index != culprit.index]
+    for other, its_total in others:
+        if culprit.f != "read" and its_total == total and not culprit.precedes(other):
+            return "lost update", (other,)
+    for other, its_total in others:
+        if its_total > total and other.precedes(culprit):
+            return "went back", (other,)
+    return unnamed(culprit, kept, operations)
 
 
 def _answered(operation: Operation) -> bool:

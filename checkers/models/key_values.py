@@ -163,7 +163,7 @@ def _without(culprit: Operation, part: str, texts: Set[str], operations: Sequenc
         [each for each in operations if isinstance(each.output, str)],
         finds_new=lambda each: _holds(str(each.output), part, texts),
         finds_old=lambda each: str(each.output).startswith(old),
-        changes=lambda each: each.f == "append",
+        changes=lambda each: each.f == "append" and not _holds(str(each.output), part, texts),
     )
 
 

@@ -148,12 +148,11 @@ def anomaly(
         return unnamed(culprit, kept, operations)
     writers = [each for each in operations if each.outcome != "fail" and access(each).writes == found]
     others = [each for each in writers if each.index != culprit.index]
-    if found != initial:
-        if not others:
-            refused = [each for each in operations if _refused(each) == found]
-            return ("refused, yet visible", tuple(refused[:3])) if refused else ("value nobody wrote", ())
-        if all(culprit.precedes(writer) for writer in others):
-            return "read before its write", (others[0],)
+    if found != initial and all(culprit.precedes(writer) for writer in others):
+        failed = [each for each in operations if _refused(each) == found and not culprit.precedes(each)]
+        if failed:
+            return "refused, yet visible", tuple(failed[:3])
+        return ("read before its write", (others[0],)) if others else ("value nobody wrote", ())
     if culprit.f == "cas" and len(writers) + (found == initial) == 1:
         rivals = [each for each in kept if each.f == "cas" and each.index != culprit.index]
         if any(access(rival).reads == found for rival in rivals):
@@ -184,12 +183,16 @@ def _passed(
         value = access(reader).reads
         return value in newer and (reader.precedes(culprit) or value not in again or reader.precedes(again[value]))
 
+    # Reads alone do not prove that the register had moved on, because they may themselves be stale.
+    later_writes = (each for each in operations if each.outcome != "fail" and each.call > written)
+    was_replaced = any(access(each).writes in newer and each.call < culprit.call for each in later_writes)
+    is_unique = len(writers) <= 1 and not any(each.outcome == "fail" and _refused(each) == found for each in operations)
     name = stale_or_lost.name(
         culprit,
         [each for each in operations if access(each).reads is not ANY],
         finds_new=finds_new,
         finds_old=lambda each: access(each).reads == found and found not in again,
-        changes=lambda each: each.f == "cas",
+        changes=lambda each: each.f == "cas" and was_replaced and is_unique,
     )
     return name, tuple(begun[-1:])
 

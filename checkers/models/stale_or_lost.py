@@ -1,8 +1,15 @@
 """Whether an object that showed an old value had gone back to it, or somebody only looked at an old copy."""
 
 from collections.abc import Callable, Sequence
+from typing import Final
 
 from splitbrain.histories.operation import Operation
+
+LOST: Final = "lost write"
+STALE: Final = "stale read"
+UNDECIDED: Final = "stale read or lost write"
+MAYBE_STALE: Final = (STALE, UNDECIDED)
+"""These two names are one failure, because only a lucky later read separates them."""
 
 Test = Callable[[Operation], bool]
 
@@ -10,18 +17,14 @@ Test = Callable[[Operation], bool]
 def name(
     culprit: Operation, operations: Sequence[Operation], *, finds_new: Test, finds_old: Test, changes: Test
 ) -> str:
-    """`lost write` if the newer value is gone for good, `stale read` if somebody finds it again.
+    """`stale read` if the newer value is seen again, `lost write` if a later update builds on the old one.
 
-    It is gone if somebody changes the old value, or the last to look still finds that one. If later answers show
-    neither value, the object was overwritten, and only the one read is known to be stale. Where nobody looks again, a
-    value that was found before is taken to be there still, and one that nobody ever found to be lost.
-    `changes` tells who found a value and left another.
+    Without either witness, a lagging replica and a lost write give the same history, however often the old value is
+    read. `changes` tests whether an operation updated the value that it found.
     """
-    answered = [each for each in operations if each.outcome == "ok" and each.index != culprit.index]
-    since = [each for each in answered if not each.precedes(culprit)]
-    if any(map(finds_new, since)):
-        return "stale read"
-    gone = changes(culprit) or any(finds_old(each) and changes(each) for each in since)
-    if gone or (since and finds_old(since[-1])):
-        return "lost write"
-    return "stale read" if since or any(map(finds_new, answered)) else "lost write"
+    completed = [each for each in operations if each.outcome == "ok" and each.index != culprit.index]
+    since = [each for each in completed if not each.precedes(culprit)]
+    last_seen = max((each.call for each in since if finds_new(each)), default=-1)
+    if any(changes(each) and each.call > last_seen for each in (culprit, *filter(finds_old, since))):
+        return LOST
+    return STALE if last_seen >= 0 else UNDECIDED

@@ -178,10 +178,8 @@ def test_trials_end_at_the_violation_but_the_smallest_run_is_complete(stale: Run
     assert smallest.record.healed_at is not None
 
 
-@pytest.mark.parametrize(("later", "anomaly"), [((2, 2), "stale read"), ((1, 1), "lost write")])
-def test_the_clues_have_the_later_read_that_names_the_anomaly(
-    stale: RunResult, later: tuple[int, ...], anomaly: str
-) -> None:
+@pytest.mark.parametrize(("later", "anomaly"), [((2, 2), "stale read"), ((1, 1), "stale read or lost write")])
+def test_the_clues_of_a_stale_read_need_no_later_read(stale: RunResult, later: tuple[int, ...], anomaly: str) -> None:
     """Two writes are followed by a read of the first value, and by the `later` reads."""
     steps = [("write", 1), ("write", 2), *(("read", value) for value in (1, *later))]
     events = [
@@ -193,6 +191,6 @@ def test_the_clues_have_the_later_read_that_names_the_anomaly(
     verdict = check(history, model="register")
     clues = clues_of(replace(stale, history=history, verdicts=(verdict,)))
     assert verdict.evidence[0].anomaly == anomaly
-    assert {each.index for each in clues.evidence} >= {1, 2, 3}
-    assert clues.end == history.operations[3].completed
-    assert not is_named_at_once(clues)
+    assert {each.index for each in clues.evidence} == {0, 1, 2}
+    assert clues.end == history.operations[2].completed
+    assert is_named_at_once(clues)

@@ -8,10 +8,9 @@ import pytest
 from msgspec.structs import replace
 from samples.handmade import MS, Step, build, record
 
-from splitbrain.bench.campaign.counting.symptom import Symptom
 from splitbrain.bench.campaign.counting.tally import Tally
 from splitbrain.bench.campaign.running.row import Row
-from splitbrain.bench.judging.lost_writes import of_single_server, without_later_reads
+from splitbrain.bench.judging.lost_writes import of_single_server, with_final_reads
 from splitbrain.bench.judging.stages import Verdicts
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.checker import linearizable
@@ -20,7 +19,7 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value
 from splitbrain.reports.explain import explain
-from splitbrain.reports.failure import cause, cause_formerly
+from splitbrain.reports.failure import cause, cause_formerly, failure_of
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.trace.from_history import trace_of_history
 
@@ -70,7 +69,7 @@ def with_refusals(draw: Random) -> tuple[list[Step], str]:
 
 
 @pytest.mark.slow
-def test_a_refused_write_is_named_only_if_it_alone_explains_the_answer() -> None:
+def test_a_refused_write_is_suggested_only_if_it_alone_explains_the_answer() -> None:
     draw, seen = Random(1), Counter[str]()
     for _ in range(600):
         steps, flaw = with_refusals(draw)
@@ -86,19 +85,20 @@ def test_a_refused_write_is_named_only_if_it_alone_explains_the_answer() -> None
             blamed = [each for each in evidence.operations if each.outcome == "fail"]
             assert not has_order(served)
             assert all(has_order([*served, each]) for each in blamed)
-            assert (evidence.anomaly == "refused, yet visible") == (len(blamed) == 1)
+            assert evidence.anomaly == "not linearizable"
+            assert (evidence.formerly == "refused, yet visible") == (len(blamed) == 1)
             if flaw == "applies":  # The write that was applied explains everything, so some write must be blamed.
                 assert blamed, steps
-            seen[f"{flaw}: {evidence.anomaly}"] += 1
+            seen[f"{flaw}: {evidence.formerly}"] += 1
     assert min(seen.values()) >= 5, seen
     assert len(seen) == 4, seen
 
 
-def test_the_refused_write_is_in_the_sentence_the_evidence_and_the_story() -> None:
+def test_the_refused_write_is_a_hint_in_the_evidence_and_the_story() -> None:
     history = build(REFUSED)
     verdict = judged(history)
     sentence, _, row, _ = explain(verdict, history, 0)
-    assert sentence.endswith("140 → 157 by process 1 took effect (reported as failed at 0.040 s)")
+    assert "took effect" not in sentence
     assert row.endswith("would explain the result if it took effect")
     trace = trace_of_history(JudgedRun(record(findings=()), history, [verdict]))
     assert {each.operation for each in trace.key_events} == {0, 1, 2}
@@ -169,7 +169,7 @@ def test_a_write_is_lost_at_a_single_server_if_and_only_if_the_restart_explains_
             assert evidence.anomaly == ("lost write" if can_be_lost else "stale read"), steps
             assert named.reason.endswith(f'{evidence.anomaly} on key "x"')
             seen[before.anomaly, evidence.anomaly] += 1
-    assert seen["stale read", "lost write"] >= 20, seen
+    assert seen["stale read or lost write", "lost write"] >= 20, seen
     assert seen["stale read", "stale read"] >= 20, seen
 
 
@@ -185,7 +185,7 @@ OVERWRITTEN: Sequence[Step] = [
 @pytest.mark.parametrize(
     ("family", "is_stopped", "name"),
     [
-        ("pause", False, "stale read"),
+        ("pause", False, "stale read or lost write"),
         ("kill", False, "lost write"),
         ("kill", True, "stale read or lost write"),
         ("power", True, "lost write"),
@@ -194,21 +194,52 @@ OVERWRITTEN: Sequence[Step] = [
 def test_only_a_fault_that_can_take_a_write_makes_it_lost(family: str, is_stopped: bool, name: str) -> None:
     history = restarted(OVERWRITTEN[:3] if is_stopped else OVERWRITTEN, family)
     verdicts = Verdicts((judged(history),))
-    (verdict,) = of_single_server(without_later_reads(verdicts) if is_stopped else verdicts, history).verdicts
+    (verdict,) = of_single_server(verdicts, history, is_stopped=is_stopped).verdicts
     assert verdict.evidence[0].anomaly == name
 
 
-@pytest.mark.parametrize("known", ["stale read", "store: stale read", "linearizable: stale read, of read"])
-def test_a_known_cause_matches_the_runs_that_had_its_name_and_no_others(known: str) -> None:
-    def failures(history: History) -> tuple[int, bool]:
-        verdicts = of_single_server(Verdicts((judged(history),)), history).verdicts
-        run = JudgedRun(record(findings=()), history, verdicts)
-        assert cause(run) == "linearizable: lost write, of read"
-        row = Row(number=0, system="store", workload="register", faults="power", seed=1, grade="invalid")
-        tally = Tally(known=[known], before=Symptom.of(replace(row, cause="linearizable: stale read, of read")).keys)
-        group = tally.add(replace(row, cause=cause(run), formerly=cause_formerly(run), found_by=("linearizable",)))
-        assert group is not None
-        return tally.failures, group.new
+@pytest.mark.parametrize(
+    ("asked", "name"), [({4: "n1", 5: "n2"}, "lost write"), ({4: "n1", 5: "n1"}, "stale read"), ({}, "stale read")]
+)
+def test_final_reads_witness_a_loss_only_at_every_server(asked: dict[int, str], name: str) -> None:
+    calls = ("write", 1, None), ("read", None, None), ("read", None, 1), ("write", 2, None), *[("read", None, 1)] * 2
+    steps: list[Step] = [(0, *call, "ok", 10 * index, 10 * index + 5) for index, call in enumerate(calls)]
+    history = build(steps, nemesis=[NemesisEvent(what="heal", time=38 * MS)])
+    checkers = [linearizable("cas-register")]
+    (verdict,) = with_final_reads(Verdicts((judged(history),)), history, checkers, ("n1", "n2"), asked).verdicts
+    assert verdict.evidence[0].anomaly == name
+    assert verdict.reason.endswith(f'{name} on key "x"')
 
-    assert failures(restarted(OVERWRITTEN)) == (0, False)
-    assert failures(restarted(OVERWRITTEN[:3])) == (1, True)
+
+def row_of(history: History) -> Row:
+    run = JudgedRun(record(findings=()), history, of_single_server(Verdicts((judged(history),)), history).verdicts)
+    failure = failure_of(run)
+    assert failure is not None
+    row = Row(number=0, system="store", workload="register", faults="power", seed=1, grade="invalid")
+    return replace(
+        row,
+        cause=cause(run),
+        formerly=cause_formerly(run),
+        origin=failure.origin,
+        failure=failure.name,
+        failed_operation="read",
+    )
+
+
+@pytest.mark.parametrize("known", ["stale read", "store: stale read", "linearizable: stale read, of read", "*stale*"])
+def test_a_known_stale_read_never_hides_a_witnessed_loss(known: str) -> None:
+    tally = Tally(known=[known])
+    tally.add(row_of(build(OVERWRITTEN)))
+    tally.add(row_of(build([*OVERWRITTEN[:3], (0, "read", None, 2, "ok", 50, 55)])))
+    assert (len(tally.groups), tally.failures) == (1, 0)
+    lost = row_of(restarted(OVERWRITTEN))
+    tally.add(lost)
+    tally.add(replace(lost, formerly="linearizable: stale read, of read"))  # as release 0.8 stored it
+    assert (len(tally.groups), tally.failures) == (2, 2)
+
+
+@pytest.mark.parametrize("known", ["lost write", "linearizable: lost write, of read"])
+def test_a_known_lost_write_still_matches_without_a_witness(known: str) -> None:
+    tally = Tally(known=[known])
+    tally.add(row_of(build(OVERWRITTEN[:3])))
+    assert tally.failures == 0

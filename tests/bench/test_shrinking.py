@@ -128,7 +128,7 @@ def test_a_run_in_which_a_fault_was_to_last_until_one_that_never_came_is_made_sm
     result = run(replace(test, plan=replace(test.plan, faults=(*test.plan.faults, loss))))
     shrunk = shrink(result)
     assert shrunk.result is not None
-    assert failure_of(shrunk.result).anomaly == "stale read"  # Besides the wrong read, a right one gives it that name.
+    assert failure_of(shrunk.result).anomaly == failure_of(result).anomaly
     assert len(shrunk.result.history) <= 4
 
 

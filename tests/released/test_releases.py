@@ -18,8 +18,10 @@ from traced import needs_tracer
 CORRECTED = {
     "06-lock_service-valid 26 9 unknown 26 13": "06-lock_service-valid 26 9 valid 26 13",
     "12-raft-local-interrupted 10 5 valid 10 13": "12-raft-local-interrupted 10 5 unknown 10 13",
+    "evidence True lost write k 1": "evidence True stale read or lost write k 1",
 }
-"""Lines that were wrong: no model knew what an `increment` is, and a history without one answer was valid."""
+"""Lines that were wrong: no model knew what an `increment` is, a history without one answer was valid, and one old
+read was taken to prove a loss."""
 NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
 """Files that a release refused, with the exit code that the release gave them once their fields were named."""
 NOW_CRASHES = '"$U/tested_ledger.py" --world simulated --faults "$U/plan.json"'

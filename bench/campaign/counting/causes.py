@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeVar
 
+from splitbrain.checkers.models.stale_or_lost import LOST, STALE
 from splitbrain.nemesis.family import FAMILIES, Family
 from splitbrain.reports.names import group_name
 from splitbrain.reports.origin import CRASH, LIVENESS, Origin
@@ -148,6 +149,8 @@ def belongs_to(part: Part, others: Sequence[Part]) -> bool:
         return False
     if part.group.symptom.place:
         return True  # They have the same place.
+    if {LOST, STALE} <= {each.group.symptom.origin.reason for each in (part, *others)}:
+        return False  # A lost write must not hide behind a stale read.
     if part.explanation.needs is None:
         return any(_show_same_anomaly(part, other) for other in others)
     return _end_alike(part, others[0])

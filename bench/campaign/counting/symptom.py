@@ -1,9 +1,10 @@
 """What the runs of a failure group have in common, and how earlier campaigns and `known` patterns match it."""
 
 from collections.abc import Hashable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
+from splitbrain.checkers.models.stale_or_lost import LOST, MAYBE_STALE, STALE, UNDECIDED
 from splitbrain.reports import legacy
 from splitbrain.reports.names import group_name
 from splitbrain.reports.origin import Origin
@@ -53,10 +54,20 @@ def is_known(symptom: Symptom, name: str, systems: Iterable[str], patterns: Sequ
     """Whether a pattern matches a name or a wording of the symptom, with or without one of its system's names."""
     if not patterns:
         return False
+    if symptom.origin.reason == LOST and legacy.origin_of(symptom.formerly).reason in MAYBE_STALE:
+        symptom = replace(symptom, formerly="")  # A pattern for stale reads never hides a witnessed loss.
     former_names = [legacy.name_of(symptom.cause, [symptom.origin.finder])]
     former_names += [legacy.name_of_run(symptom.formerly)] if symptom.formerly else []
     if symptom.origin.finder in INCONCLUSIVE:
         former_names += [legacy.name_of(each, ()) for each in former_causes(symptom.cause)]
-    causes = (name, group_name(name), *former_names, *symptom.wordings)
+    causes = (name, group_name(name), *former_names, *_missed_write_names(symptom, name), *symptom.wordings)
     names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
     return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)
+
+
+def _missed_write_names(symptom: Symptom, name: str) -> list[str]:
+    """Return the other names and causes of a read that missed a write. Release 0.8 chose one without a witness."""
+    operations = [symptom.operation] if symptom.operation and name != LOST else ["read", "get", symptom.operation]
+    anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
+    causes = [f"{symptom.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]
+    return [*anomalies, *causes, *map(legacy.title, causes)]

@@ -4,10 +4,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from splitbrain.histories.operation import Operation
+from splitbrain.histories.operation import Operation, Value
 
 from ...models.model import UNNAMED, Model, unnamed
-from ...models.values import canonical
+from ...models.step_kinds import kind_of
+from ...models.values import canonical, same
 from ...verdict import Evidence, Validity, weakened
 from ..engines import choose
 from ..engines.engine import Conflict
@@ -18,6 +19,9 @@ from .refused_writes import explaining_refusals
 from .states_before import states_before
 
 REFUSED: Final = "refused, yet visible"
+
+CONTAINERS: Final = ("set", "queue", "bag", "stack", "priority-queue", "string")
+INSERTS: Final = ("add", "enqueue", "push", "append", "put")
 
 SHOWN: Final = 3
 """How many refused operations are shown at most."""
@@ -60,13 +64,19 @@ def with_anomaly(
     concerned = operations if len(operations) <= MANY else _concerned(model, operations, evidence)
     name = unnamed if concerned is None else model.anomaly
     kept = tuple(weakened(each) if each.index in evidence.optional else each for each in evidence.operations)
-    refused = _refused(model, operations, evidence, clock) if blame_refused else None
-    anomaly, explaining = refused or name(culprit, kept, concerned or ())
-    found = replace(evidence, anomaly=anomaly)
-    if anomaly == UNNAMED and model.access is not None and blame_refused:
-        refusals = explaining_refusals(model, operations, culprit, clock)
-        explaining = (*explaining, *refusals[-SHOWN:])
-        found = replace(found, anomaly=REFUSED, formerly=anomaly) if len(refusals) == 1 else found
+    anomaly, explaining = name(culprit, kept, concerned or ())
+    formerly = UNNAMED if kind_of(model) == "counter" and anomaly != UNNAMED else ""
+    suspects = _explaining_failures(model, operations, evidence, clock) if blame_refused else ()
+    if witnessed := _with_returned_input(model, operations, evidence, suspects):
+        anomaly, explaining = REFUSED, witnessed
+    elif suspects and anomaly != REFUSED:
+        formerly = REFUSED
+        explaining = (*explaining, *suspects) if anomaly == UNNAMED else explaining
+    elif anomaly == UNNAMED and model.access is not None and blame_refused:
+        suspects = explaining_refusals(model, operations, culprit, clock)
+        formerly = REFUSED if len(suspects) == 1 else ""
+        explaining = (*explaining, *suspects[-SHOWN:])
+    found = replace(evidence, anomaly=anomaly, formerly=formerly)
     for operation in explaining:
         if all(operation.index != other.index for other in found.operations):
             more = tuple(sorted((*found.operations, operation), key=lambda each: each.index))
@@ -77,16 +87,42 @@ def with_anomaly(
     return replace(found, states=states, answers=allowed_answers(model, operations, culprit, clock))
 
 
-def _refused(
+def _with_returned_input(
+    model: Model, operations: Sequence[Operation], evidence: Evidence, failures: Sequence[Operation]
+) -> tuple[Operation, ...]:
+    """Return the failures whose input was observed, although no other operation had supplied it.
+
+    Only this proves that a failed write took effect. A sum, or the state of a user's model, does not show its sources.
+    """
+    if not failures or kind_of(model) not in CONTAINERS:
+        return ()
+    end = when(evidence)
+    inserts = [each for each in operations if each.f in INSERTS and each.outcome != "fail" and each.call < end]
+    supplied = {canonical(each.input) for each in inserts if not model.is_read(each)}
+
+    def shows(operation: Operation, element: Value) -> bool:
+        if isinstance(operation.output, bool) and operation.f in ("add", "contains", "remove"):
+            return same(operation.input, element) and operation.output is (operation.f != "add")
+        if kind_of(model) == "string":
+            is_unique = not any(str(element) in str(each.input) for each in inserts)
+            return is_unique and str(element) in str(operation.output or "")
+        elements = operation.output if isinstance(operation.output, tuple) else ()
+        return any(same(each, element) for each in (operation.output, *elements))
+
+    unsupplied = (each for each in failures if each.f in INSERTS and canonical(each.input) not in supplied)
+    return tuple(each for each in unsupplied if any(shows(other, each.input) for other in evidence.operations))
+
+
+def _explaining_failures(
     model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline
-) -> tuple[str, tuple[Operation, ...]] | None:
-    """Whether the evidence would be linearizable if operations that were refused could have taken effect."""
+) -> tuple[Operation, ...]:
+    """Return failed operations with which the evidence would be linearizable. They are a hint, and prove nothing."""
     if model.access is not None or model.name == "objects":
-        return None  # Registers and object stores name this themselves.
+        return ()  # Registers and object stores name this themselves.
     end = when(evidence)
     refused = [each for each in operations if each.call < end and _changed_nothing(model, each)]
     if not refused:
-        return None
+        return ()
     shown = {operation.index for operation in evidence.operations}
     forms = [weakened(each) for each in refused if each.index not in shown]
     if evidence.elements is not None and model.narrowed is not None:
@@ -95,9 +131,9 @@ def _refused(
     together = sorted((*evidence.constraints, *forms[-SUSPECTS:]), key=lambda each: each.index)
     result = choose.decide(model, together, clock.within(GLANCE))
     if result.validity is not Validity.VALID:
-        return None
+        return ()
     happened = {*result.order}
-    return REFUSED, tuple(each for each in refused if each.index in happened and each.index not in shown)[:SHOWN]
+    return tuple(each for each in refused if each.index in happened and each.index not in shown)[:SHOWN]
 
 
 def _changed_nothing(model: Model, operation: Operation) -> bool:

@@ -28,7 +28,7 @@ def test_a_failure_that_needs_two_sites_has_no_single_place(monkeypatch):
 
 def test_a_common_failure_does_not_replace_a_rare_one(monkeypatch):
     row = row_of(monkeypatch, lambda had: "lost write" if SITES[1] in had else "value nobody wrote")
-    assert (row.name, row.place) == ("lost write", SITES[1])
+    assert (row.name, row.place) == ("stale read or lost write", SITES[1])
     assert [each.name for each in row.others] == ["value nobody wrote"]
 
 

@@ -61,7 +61,7 @@ def test_registers(unique: bool, cas: bool) -> None:
     else:
         evidence = evidence_in(by_name("cas-register"), spoilt(operations, "read", take_answer))
     assert len(evidence.operations) <= 6
-    assert evidence.anomaly in ("stale read", "lost write", "not linearizable")
+    assert evidence.anomaly in ("stale read", "stale read or lost write", "not linearizable")
     assert 0 < len(evidence.states) <= 6
 
 
@@ -124,7 +124,7 @@ def test_a_stale_read_among_more_clients_than_can_be_searched() -> None:
     operations = with_a_value_that_is_gone(list(made(random.Random(3), shape).operations))
     verdict = linearizable(by_name("cas-register")).check(History(tuple(operations)), Budget(None, 10_000))
     (evidence,) = verdict.evidence
-    assert (evidence.anomaly, len(evidence.operations)) == ("stale read", 3)
+    assert (evidence.anomaly, len(evidence.operations)) == ("stale read or lost write", 3)
     assert is_evidence(by_name("cas-register"), operations, evidence)
 
 
@@ -146,7 +146,7 @@ def test_a_long_chain_of_compare_and_sets_is_entered_near_its_end() -> None:
     stale = replace(operations[-1], f="read", input=None, output=2_990)
     evidence = evidence_in(by_name("cas-register"), [*operations[:-1], stale])
     assert len(evidence.operations) <= 3
-    assert evidence.anomaly == "stale read"
+    assert evidence.anomaly == "stale read or lost write"
 
 
 def objects(model: Model, size: int, crash: float = 0.0) -> list[Operation]:

@@ -74,12 +74,12 @@ VIOLATIONS: dict[str, tuple[str, list[Row], list[int], int]] = {
             ("write", 2, None, 2, 3),
             ("read", None, 2, 4, 5),
             ("read", None, 1, 6, 7),
-            ("write", 3, None, 8, 9),
+            ("read", None, 2, 8, 9),
         ],
         [0, 1, 3],
         3,
     ),
-    "lost write": (
+    "stale read or lost write": (
         "register",
         [("write", 1, None, 0, 1), ("write", 2, None, 2, 3), ("read", None, 1, 4, 5), ("read", None, 1, 6, 7)],
         [0, 1, 2],
@@ -181,7 +181,7 @@ def keyed(count: int, bad: Sequence[int]) -> list[Operation]:
 def test_every_invalid_key_is_counted_and_the_earliest_are_shown() -> None:
     verdict = check("register", keyed(8, bad=[1, 3, 4, 6, 7]))
     assert [evidence.key for evidence in verdict.evidence] == ["k7", "k6", "k4"]
-    assert verdict.reason == '5 of 8 keys not linearizable; first: lost write on key "k7"'
+    assert verdict.reason == '5 of 8 keys not linearizable; first: stale read or lost write on key "k7"'
     assert verdict.details["keys"] == {"valid": 3, "invalid": 5, "unknown": 0}
 
 

@@ -14,13 +14,14 @@ from splitbrain.reports.explain import explain
 
 ALL = tuple(range(2))
 MODELS = {"versioned": versioned(), "bank": bank(2, 10)}
+UNDECIDED = "stale read or lost write"
 ROWS = {
-    "seen, then gone for good": ("register", "lost write", "w1 w2 r2 r1 r1"),
+    "seen, then never again": ("register", UNDECIDED, "w1 w2 r2 r1 r1"),
     "found again": ("register", "stale read", "w1 w2 r1 r2"),
-    "nobody looked again": ("register", "stale read", "w1 w2 r2 r1 w3 r3"),
-    "nobody looked again, and the value is written anew": ("register", "stale read", "w1 w2 r2 r1 w2 r2"),
-    "overwritten before anybody looked again": ("register", "stale read", "w1 w2 r1 w3 r3"),
-    "nobody ever found the only one": ("register", "lost write", "w1 r0"),
+    "nobody looked again": ("register", UNDECIDED, "w1 w2 r2 r1 w3 r3"),
+    "nobody looked again, and the value is written anew": ("register", UNDECIDED, "w1 w2 r2 r1 w2 r2"),
+    "overwritten before anybody looked again": ("register", UNDECIDED, "w1 w2 r1 w3 r3"),
+    "nobody ever found the only one": ("register", UNDECIDED, "w1 r0"),
 }
 
 
@@ -67,7 +68,32 @@ def test_an_append_to_what_a_kill_left_says_what_the_answer_should_have_been() -
 def test_a_version_from_before() -> None:
     late = (0, "put", (7, 0), True), (1, "get", None, (None, 0))
     assert judged("versioned", *late, (1, "get", None, (7, 1)))[0].anomaly == "stale read"
-    assert judged("versioned", *late, (1, "get", None, (None, 0)))[0].anomaly == "lost write"
+    assert judged("versioned", *late, (1, "get", None, (None, 0)))[0].anomaly == UNDECIDED
+
+
+def test_a_gap_in_appends_is_a_loss_even_if_it_is_overwritten() -> None:
+    writes = (0, "put", "1 ", None), (0, "append", "2 ", None), (0, "append", "3 ", None)
+    later = (1, "get", None, "1 3 "), (0, "put", "5 ", None), (1, "get", None, "5 ")
+    assert judged("kv", *writes, *later)[0].anomaly == "lost write"
+
+
+def test_a_witnessed_loss_outranks_an_earlier_stale_read() -> None:
+    stale = (0, "write", 1, None), (1, "read", None, None), (1, "read", None, 1)
+    assert judged("cas-register", *stale)[0].anomaly == "stale read"
+    evidence, _ = judged("cas-register", *stale, (0, "write", 2, None), (1, "cas", (1, 3), True))
+    assert (evidence.anomaly, evidence.culprit) == ("lost write", 4)
+
+
+def test_a_failed_write_is_named_only_if_its_value_is_returned() -> None:
+    assert judged("stack", (0, "push", 7, "!"), (1, "pop", None, 7))[0].anomaly == "refused, yet visible"
+    twice = (0, "push", 7, "!"), (0, "push", 7, None), (1, "pop", None, 7), (1, "pop", None, 7)
+    assert judged("stack", *twice)[0].anomaly != "refused, yet visible"
+    evidence, _ = judged("counter", (0, "inc", None, "!"), (0, "inc", None, 1), (1, "read", None, 2))
+    assert (evidence.anomaly, evidence.formerly, evidence.context) == ("not linearizable", "refused, yet visible", {0})
+
+
+def test_a_null_result_is_not_shown_as_ok() -> None:
+    assert "returned null" in judged("stack", (0, "push", 7, None), (1, "peek", None, None))[1]
 
 
 def test_money() -> None:

@@ -99,6 +99,13 @@ def test_a_correct_store_survives_kills(name: str) -> None:
     assert result, result.record.sentence
 
 
+def test_memcached_passes() -> None:
+    require("memcached")
+    pause = Fault(unit=0, family="pause", on="n1", at=SECOND, lasts=SECOND)
+    result = run("declared_stores:memcached", schedule=[pause], seed=1, time="4s", rate=10, clients=3)
+    assert result, result.record.sentence
+
+
 def test_the_same_declaration_runs_in_real_time() -> None:
     require("redis-server")
     result = run("declared_stores:redis_replicas", world="local", faults="none", operations=50)

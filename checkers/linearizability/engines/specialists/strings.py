@@ -14,6 +14,7 @@ from splitbrain.histories.operation import Operation
 
 from ....models.key_values import text
 from ....models.model import Model
+from ....models.stale_or_lost import UNDECIDED
 from ..engine import Conflict, InapplicableError, Solution, specialist
 from .group_order import Block, Exclusion, arrange, by_call, first_disorder
 
@@ -38,7 +39,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
             if written in writers:
                 raise InapplicableError("a string is written twice")
             writers[written] = operation
-    cut, first = _cutter(writers)
+    cut, first = cutter(writers)
     finders: dict[str, list[Operation]] = {}
     for operation in operations:
         if operation.return_ is not None and (operation.f == "get" or _answers(operation)):
@@ -58,7 +59,7 @@ def _answers(operation: Operation) -> bool:
     return operation.f == "append" and operation.output is not None
 
 
-def _cutter(texts: Mapping[str, Operation]) -> tuple[Cut, Callable[[str], str | None]]:
+def cutter(texts: Mapping[str, Operation]) -> tuple[Cut, Callable[[str], str | None]]:
     """What cuts a string, and what gives its first text only.
 
     Raises InapplicableError unless no text begins another one, or none ends another one.
@@ -181,7 +182,7 @@ def _fork(string: str, longest: str, finders: Mapping[str, Sequence[Operation]],
 def _disorder(late: Operation, early: Operation, finder: Operation) -> Conflict:
     """What is wrong with an operation that returned before one was called that must have come first."""
     if early.f == "get":
-        return Conflict("stale read", (late, early))
+        return Conflict(UNDECIDED, (late, early))
     if late.f == "get":
         return Conflict("read before its write", (late, early))
     return Conflict("appends out of order", (late, early, finder))
@@ -190,7 +191,5 @@ def _disorder(late: Operation, early: Operation, finder: Operation) -> Conflict:
 def _exclusion(exclusion: Exclusion) -> Conflict:
     """What is wrong with two blocks that had to be there at the same moment."""
     one, other = exclusion.one, exclusion.other
-    lonely = next((block for block in (one, other) if len(block.operations) == 1), None)
-    name = "lost write" if lonely is not None and lonely.operations[0].f != "get" else "stale read"
     shown = (one.operations[0], *one.corners, other.operations[0], *other.corners)
-    return Conflict(name, tuple({operation.index: operation for operation in shown}.values()))
+    return Conflict(UNDECIDED, tuple({operation.index: operation for operation in shown}.values()))
