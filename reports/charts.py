@@ -235,7 +235,7 @@ def _steps(values: Sequence[T | None], y: Callable[[T], int]) -> str:
 
 
 def _fault_bars(run: JudgedRun, axis: Axis) -> Iterator[tuple[str, Bar]]:
-    for fault in active(spans(run.history.nemesis), axis.first, axis.last):
+    for fault in active(spans(run.history.nemesis, run.record.effects), axis.first, axis.last):
         label = clipped(displayed(fault.detail) or " ".join(fault.targets), 80)
         yield fault.family, Bar(_x(axis, fault.start), _x(axis, fault.stop), label, in_words(fault, axis.clock))
 

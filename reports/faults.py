@@ -7,7 +7,7 @@ from typing import Final, TypeVar
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.nemesis.display import displayed
-from splitbrain.nemesis.fault import NO_TARGET
+from splitbrain.nemesis.fault import NO_TARGET, Effect
 
 from .names import fault_name
 from .times import TimeFormat
@@ -34,8 +34,12 @@ class Span:
 S = TypeVar("S", bound=Span)
 
 
-def spans(events: Iterable[NemesisEvent]) -> tuple[Span, ...]:
-    """Every fault that began, in the order of beginning: a `heal` ends whatever is still active, except a `crash`."""
+def spans(events: Iterable[NemesisEvent], effects: Iterable[Effect] = ()) -> tuple[Span, ...]:
+    """Every fault that began, in the order of beginning: a `heal` ends whatever is still active, except a `crash`.
+
+    A heal is recorded only once the servers are ready again. The `effects` have the times at which it ended each fault.
+    """
+    stopped: dict[int | None, int] = {each.unit: each.stopped for each in effects if each.stopped is not None}
     begun: list[NemesisEvent] = []
     ended: dict[int, int] = {}
     under_way: dict[int, NemesisEvent] = {}
@@ -46,8 +50,9 @@ def spans(events: Iterable[NemesisEvent]) -> tuple[Span, ...]:
         elif event.what in ("stop", "heal"):
             over = [position for position, start in under_way.items() if _ends(start, event)]
             for position in over if event.what == "heal" else over[:1]:
-                ended[position] = event.time
-                del under_way[position]
+                start = under_way.pop(position)
+                stop = stopped.get(start.unit, event.time) if event.what == "heal" else event.time
+                ended[position] = stop if start.time <= stop <= event.time else event.time
     return tuple(
         Span(start.unit, start.fault or "fault", start.time, ended.get(position), start.targets, start.detail or "")
         for position, start in enumerate(begun)

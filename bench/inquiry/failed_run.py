@@ -13,7 +13,9 @@ from splitbrain.reports.sites import faults_at_place
 from splitbrain.reports.trace.external.faults import injected_faults
 from splitbrain.reports.trace.external.observed import Observed
 from splitbrain.reports.trace.from_programs import Explained, trace_of_programs
+from splitbrain.reports.traffic.execution import Execution
 from splitbrain.reports.traffic.observations import Traffic
+from splitbrain.reports.traffic.reassembly import Messages
 
 from ..judging.played import Played
 
@@ -39,8 +41,8 @@ class FailedRun:
         servers = world.servers and replace(world.servers, events=world.events)
         return JudgedRun(self.record, history, self.verdicts, servers)
 
-    def explained(self) -> Explained:
-        played, recorded = self.played, self.played.world.trace
+    def explained(self, execution: Execution | None = None) -> Explained:
+        played = self.played
         blamed, suffice = faults_at_place(self.record.effects, self.blamed)
         faults = injected_faults(
             played.history,
@@ -48,12 +50,27 @@ class FailedRun:
             power_failures={effect.unit: time for effect, time in played.power_failures},
             blamed=[effect.unit for effect in blamed if suffice],
         )
-        traffic = Traffic(recorded.transfers, recorded.undelivered, recorded.file_calls)
         observed = Observed(
-            self.judged, faults, traffic, self.groups, self.minimal, is_scripted=bool(played.summary.changes)
+            self.judged,
+            faults,
+            self._traffic,
+            self.groups,
+            self.minimal,
+            is_scripted=bool(played.summary.changes),
+            messages=self._messages,
+            execution=execution or Execution(),
         )
         return trace_of_programs(
             observed,
             {unit.fault.unit: unit.grudge for unit in played.summary.units},
             is_application=self.is_application,
         )
+
+    @cached_property
+    def _traffic(self) -> Traffic:
+        recorded = self.played.world.trace
+        return Traffic(recorded.transfers, recorded.undelivered, recorded.file_calls, recorded.files_read())
+
+    @cached_property
+    def _messages(self) -> Messages:
+        return Messages(self._traffic)

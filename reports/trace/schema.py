@@ -90,6 +90,8 @@ class Call(_Record, frozen=True):
     lines: tuple[int, ...]
     depth: int = 0
     entry: int = 0
+    is_minor: bool = False
+    """Whether the viewer collapses it, as it does for dispatch code and small functions of external programs."""
 
 
 class Message(_Record, frozen=True):
@@ -212,7 +214,11 @@ class Event(_Record, frozen=True, kw_only=True):
     synced: bool = False
     """Whether the handler asked for a sync."""
     code: tuple[Call, ...] = ()
-    """In the order of the first calls."""
+    """In the order of the first calls. For an external program, the most distinctive function comes first."""
+    executed_by: str = ""
+    """The external server that ran the `code`."""
+    repeats_code: bool = False
+    """Whether another event shows the same execution, as a delivery does for its invocation. It counts only once."""
     errors: tuple[str, ...] = ()
     """The exceptions that the code raised, caught or not."""
     details: dict[str, str] = {}
@@ -303,6 +309,8 @@ class Trace(_Record, frozen=True, kw_only=True):
     ownership: tuple[Ownership, ...] = ()
     final_states: tuple[FinalState, ...] = ()
     conclusions: Conclusions = Conclusions()
+    can_stop: bool = False
+    """Whether `replay --stop-at` applies to the run."""
 
     @property
     def key_events(self) -> list[Event]:

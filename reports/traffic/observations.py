@@ -35,9 +35,10 @@ class FileCall(Struct, frozen=True, gc=False):
 class Traffic(NamedTuple):
     """The `undelivered` transfers never reached a program, so the times of their arrival mean nothing.
 
-    The `file_calls` of each server are in their order.
+    The `file_calls` of each server are in their order. `files` are the programs and other files that the run read.
     """
 
     transfers: Sequence[Transfer]
     undelivered: Sequence[Transfer] = ()
     file_calls: Sequence[FileCall] = ()
+    files: Sequence[str] = ()

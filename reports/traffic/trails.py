@@ -3,7 +3,7 @@
 import re
 from base64 import b64encode
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final, NamedTuple, TypeAlias, TypeVar
 
@@ -42,18 +42,26 @@ class Way(NamedTuple):
 
 @dataclass(frozen=True)
 class Follower:
-    """Follows values up to the time `until`. `kills` has the times at which each of the servers was killed."""
+    """Follows values up to the time `until`. `kills` has the times at which each of the servers was killed.
+
+    The `decoded` text of a transfer is searched instead of its bytes.
+    """
 
     traffic: Traffic
     kills: Mapping[str, Sequence[int]]
     until: int
     origin: int = 0
+    decoded: Mapping[Transfer, bytes] = field(default_factory=dict)
 
     def way(self, write: Operation, client: str) -> Way:
         """Where the bytes of the value that a client wrote are found."""
         value, since = written(write), write.invoked
-        sent = _search(value, [*_with_earlier_pieces(self._transfers)], since, self.until)
-        stored = _search(value, [(each.time, each.data, each) for each in self._writes], since, self.until)
+        messages = [
+            (time, self.decoded.get(each, data), each) for time, data, each in _with_earlier_pieces(self._transfers)
+        ]
+        patterns = list(_patterns(value))
+        sent = _search(patterns or _after_key(write.key, value), messages, since, self.until)
+        stored = _search(patterns, [(each.time, each.data, each) for each in self._writes], since, self.until)
         return Way(self._handed_on(sent, client, since), stored)
 
     def follow(self, write: Operation, client: str) -> tuple[Trail, list[Sighting]] | None:
@@ -154,10 +162,12 @@ def _with_earlier_pieces(transfers: Iterable[Transfer]) -> Iterator[tuple[int, b
         yield each.sent, data, each
 
 
-def _search(value: Value, timed: Sequence[tuple[int, bytes, T]], since: int, until: int) -> dict[T, re.Match[bytes]]:
+def _search(
+    encodings: Sequence[bytes], timed: Sequence[tuple[int, bytes, T]], since: int, until: int
+) -> dict[T, re.Match[bytes]]:
     """The transfers or writes between two times that have the value. Each is given after its time and its data."""
     earlier = [data for time, data, _ in timed if time < since][-EARLIER:]
-    patterns = [_unlike(each, earlier) for each in _patterns(value)]
+    patterns = [_unlike(each, earlier) for each in encodings]
     if not patterns:
         return {}
     pattern = re.compile(b"|".join(patterns))
@@ -183,6 +193,14 @@ def _patterns(value: Value) -> Iterator[bytes]:
     if isinstance(value, int) and 0 <= value < 1 << 64:
         size = 4 if value < 1 << 32 else 8
         yield from (re.escape(value.to_bytes(size, "little")), re.escape(value.to_bytes(size, "big")))
+
+
+def _after_key(key: Value, value: Value) -> list[bytes]:
+    """A value of one character is recognized only after its key, as in `SET x 1` or `Key=x Value=1`."""
+    if key is None or type(value) not in (int, str) or not str(value):
+        return []
+    key_bytes, value_bytes = (re.escape(str(each).encode(errors="replace")) for each in (key, value))
+    return [rb"\b%b\W{1,10}(?i:(?:v|val|value)\W{1,4})?%b\b" % (key_bytes, value_bytes)]
 
 
 def _byte_before(found: re.Match[bytes]) -> bytes:

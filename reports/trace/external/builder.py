@@ -15,9 +15,11 @@ from ...traffic.transfer import Transfer
 from ...violation import Violation
 from ...words import NO_CONNECTION, clipped, encodable, printable
 from ..history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
-from ..rows import file_text, row_of
+from ..rows import file_text, message_text, row_of
 from ..schema import FORMAT, Event, Field, Key, Message, Node, Send, Trace, Window
 from . import refs
+from .code.activities import Activity
+from .code.annotation import with_code
 from .conclusions import conclusions_of
 from .context import Context
 from .faults import FaultEnd, InjectedFault, disk_stall_event, end_event, start_event
@@ -72,7 +74,7 @@ class TraceBuilder:
             )
             for id, event in self._events.items()
         )
-        return Trace(
+        trace = Trace(
             format=FORMAT,
             nodes=tuple(self._nodes(events)),
             events=events,
@@ -82,7 +84,9 @@ class TraceBuilder:
             keys=(violation.key,) if violation and violation.key else (),
             windows=(Window(window[0], window[-1]),) if window else (),
             conclusions=conclusions_of(observed, self._ids, self._highlights.fields),
+            can_stop=bool(observed.traffic.transfers),
         )
+        return with_code(trace, observed.timeline, observed.attribution) if observed.attribution else trace
 
     def excerpt(self) -> Iterator[Entry]:
         """The rows of the most relevant traffic, for `servers.json`."""
@@ -99,7 +103,8 @@ class TraceBuilder:
                 entry = Entry(time, "file", subject.server, file_text(event.files[0]), event.files[0].data)
             else:
                 message = event.message or event.sends[0].message
-                entry = Entry(time, "transfer", subject.dst, row_of(event).label, message.data, subject.src)
+                data = message_text(message) if message.fields else message.data
+                entry = Entry(time, "transfer", subject.dst, row_of(event).label, data, subject.src)
             mark = "value" if subject in self._highlights.offsets else ""
             yield replace(entry, mark=mark, rank=ranks[id], omitted=omitted)
             omitted = 0
@@ -120,6 +125,8 @@ class TraceBuilder:
                 return observed.network.event(ref, subject, offsets.get(subject, 0), self._highlights.words)
             case FileCall():
                 return file_event(subject, offsets.get(subject, 0))
+            case Activity():
+                return Event(id=0, time=ref.time, kind="timer", node=subject.server, text="or other wake-up")
             case InjectedFault():
                 return disk_stall_event(subject) if ref.stage == "disk stall" else start_event(subject)
             case FaultEnd():

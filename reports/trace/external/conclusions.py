@@ -4,8 +4,10 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
+from splitbrain.support.installation import install_command
+
 from ...sites import place_label
-from ...words import duration, keyed_request
+from ...words import clipped, duration, keyed_request
 from ..fault_fields import faults_field
 from ..schema import Conclusions, Field
 from . import refs
@@ -30,10 +32,17 @@ def conclusions_of(observed: Observed, ids: Mapping[Ref, int], analyses: Iterabl
         as_shown = (replace(each, started=starts.get(each.unit, each.started)) for each in required)
         fields.append(faults_field(as_shown, record.started_at))
     return Conclusions(
-        fields=(*fields, *analyses, *_responses_without_peers(observed, ids)),
+        fields=(*fields, *analyses, *_responses_without_peers(observed, ids), *_missing_data(observed)),
         required_faults=tuple(each.unit for each in required),
         needs_no_fault=observed.is_minimal and not required,
     )
+
+
+def _missing_data(observed: Observed) -> Iterator[Field]:
+    if observed.network.messages.needs_grpc_extra:
+        yield Field("gRPC not decoded", f"run `{install_command('splitbrain[grpc]')}`")
+    if observed.execution.problem:
+        yield Field("No source lines", clipped(observed.execution.problem, 300))
 
 
 def _responses_without_peers(observed: Observed, ids: Mapping[Ref, int]) -> Iterator[Field]:

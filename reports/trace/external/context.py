@@ -106,20 +106,23 @@ class Context:
                 yield id
             elif isinstance(subject, Transfer) and subject not in routine:
                 on_link = recent[stage, subject.src, subject.dst]
-                if subject.data not in on_link:
-                    on_link.append(subject.data)
+                decoded = self._observed.network.messages.decoded.get(subject, ())
+                content = [message.fields for message in decoded] or subject.data  # Without the number of an RPC.
+                if content not in on_link:
+                    on_link.append(content)
                     yield id
 
     def _rare(self, ids: Sequence[int]) -> Iterator[int]:
         """Rare calls and messages between servers, such as votes. The latest of each shape comes first."""
-        servers = self._observed.servers.names
+        servers, messages = self._observed.servers.names, self._observed.network.messages
         by_shape: defaultdict[object, list[int]] = defaultdict(list)
         for id in reversed(ids):
             subject = self._timeline[id].subject
             if isinstance(subject, FileCall):
                 by_shape[subject.call, subject.path].append(id)
             elif isinstance(subject, Transfer) and subject.src in servers and subject.dst in servers:
-                by_shape[shape(subject.data)].append(id)
+                decoded = messages.decoded.get(subject)
+                by_shape[decoded[0].name.partition("#")[0] if decoded else shape(messages.payload(subject))].append(id)
         rare = [alike for alike in by_shape.values() if len(alike) <= RARE * len(ids)]
         return (id for turn in zip_longest(*rare) for id in turn if id is not None)
 

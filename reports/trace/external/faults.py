@@ -66,7 +66,7 @@ def injected_faults(
     """The faults in the order of their starts. `power_failures` has the time of each power failure, by its unit."""
     by_unit: dict[int | None, Effect] = {effect.unit: effect for effect in effects}
     faults = []
-    for span in spans(history.nemesis):
+    for span in spans(history.nemesis, effects):
         if span.detail.startswith(NO_TARGET):
             continue
         due = (power_failures or {}).get(span.unit, span.start)

@@ -4,29 +4,40 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
-from typing import Final
+from itertools import islice
+from typing import Any, Final
+
+from msgspec.structs import replace
 
 from ...faults import Span
-from ...traffic.exchanges import Exchange, exchanges_of
+from ...traffic.exchanges import Exchange
 from ...traffic.observations import FileCall, Traffic
 from ...traffic.payloads import as_integers, shown
+from ...traffic.reassembly import Messages
+from ...traffic.rpc.decoder import Decoded
 from ...traffic.transfer import LATE, Transfer
 from ...traffic.wording import reply_text, request_text
-from ...words import clipped, duration, printable
+from ...words import clipped, duration, encodable, printable
 from .. import schema
+from ..rows import message_text
 from ..schema import Event, Message, Send
+from ..values import encode
 from . import refs
 from .refs import Ref
 
 LONGEST: Final = 600
 """The maximum number of characters of a payload."""
+MAX_ELEMENTS: Final = 8
+MAX_FIELDS: Final = 40
+"""The limits for each list and each struct or map of a decoded message."""
 
 
 class Network:
-    """A message is one event, at its delivery. A decoded message that arrives in pieces is delivered with the last."""
+    """A message is one event, at its delivery. A message that arrives in pieces is delivered with the last."""
 
-    def __init__(self, traffic: Traffic, faults: Sequence[Span]) -> None:
-        self.exchanges = exchanges_of(traffic)
+    def __init__(self, traffic: Traffic, messages: Messages, faults: Sequence[Span]) -> None:
+        self.messages = messages
+        self.exchanges = messages.exchanges
         self._traffic = traffic
         self._undelivered = set(traffic.undelivered)
         self._fault_times = sorted(fault.start for fault in faults)
@@ -34,17 +45,14 @@ class Network:
         for exchange in self.exchanges:
             for transfer in exchange.last_pieces:
                 self._decoded[transfer].append(exchange)
-        self._last_piece = {
-            piece: last
-            for exchange in self.exchanges
-            for last in exchange.last_pieces
-            for piece in exchange.transfers
-            if piece.src == last.src and piece not in self._decoded
-        }
+
+    def is_message(self, transfer: Transfer) -> bool:
+        """Whether the transfer has an event. Control frames and the first pieces of a message have none."""
+        return transfer not in self.messages.control and self.messages.last_piece(transfer) == transfer
 
     def refs(self) -> Iterator[Ref]:
         for transfer in (*self._traffic.transfers, *self._traffic.undelivered):
-            if transfer not in self._last_piece:
+            if self.is_message(transfer):
                 yield from self.refs_of(transfer)
         yield from map(refs.file_call, self._traffic.file_calls)
 
@@ -55,7 +63,7 @@ class Network:
         """
         if isinstance(subject, FileCall):
             return [refs.file_call(subject)]
-        transfer = self._last_piece.get(subject, subject)
+        transfer = self.messages.last_piece(subject)
         if transfer in self._undelivered:
             return [refs.drop(transfer)]
         in_flight = transfer.sent, transfer.arrived - 1
@@ -103,7 +111,12 @@ class Network:
     def _message(self, transfer: Transfer, offset: int, words: Collection[str]) -> Message:
         if transfer not in self._decoded:
             connection = f"{transfer.connection or 'UDP'}, port {transfer.port}"
-            return Message(data=_payload(transfer, offset), size=transfer.size, connection=connection)
+            if transfer in self.messages.decoded:
+                return _rpc_message(self.messages.decoded[transfer], connection)
+            data = self.messages.payload(transfer)
+            whole = transfer if data == transfer.data else replace(transfer, data=data, size=len(data))
+            offset += max(0, whole.size - transfer.size) if offset else 0
+            return Message(data=_payload(whole, offset), size=whole.size, connection=connection)
         texts = []
         for exchange in self._decoded[transfer]:
             if exchange.request and transfer.src == exchange.client:
@@ -113,6 +126,11 @@ class Network:
         return Message(data=clipped("; ".join(texts), LONGEST), connection=str(transfer.connection), is_decoded=True)
 
     def _details(self, transfer: Transfer) -> Iterator[tuple[str, str]]:
+        arrived = [each for each in self.messages.earlier_pieces.get(transfer, ()) if each not in self._undelivered]
+        if arrived and transfer in self._undelivered:
+            yield "delivered", "only in part"
+        elif arrived and transfer.is_late and arrived[0].arrived < transfer.arrived:
+            yield "first bytes", f"arrived {duration(transfer.arrived - arrived[0].arrived)} earlier"
         for exchange in self._decoded.get(transfer, ())[-1:]:
             if exchange.request is None:
                 continue
@@ -138,7 +156,7 @@ class Network:
         """When each node sent or received a message."""
         times = defaultdict(list)
         for transfer in self._traffic.transfers:
-            if transfer not in self._last_piece:
+            if self.is_message(transfer):
                 times[transfer.src].append(transfer.sent)
                 times[transfer.dst].append(transfer.arrived)
         return {node: sorted(own) for node, own in times.items()}
@@ -163,6 +181,31 @@ def file_event(call: FileCall, offset: int) -> Event:
             "a fault began just before the call" if call.is_stopped else "killed before it returned"
         )
     return Event(id=0, time=call.time, kind="file", node=call.server, files=(file,), text=text, details=details)
+
+
+def _rpc_message(decoded: Sequence[Decoded], connection: str) -> Message:
+    """If a transfer completes several messages, the later ones follow the first as text."""
+    messages = []
+    for name, fields in decoded[:MAX_ELEMENTS]:
+        encoded = {printable(encodable(field)): encode(value) for field, value in _shortened(fields).items()}
+        messages.append(Message(printable(clipped(name, LONGEST)), encoded, connection=connection))
+    first, *others = messages
+    later = "; ".join(f"{each.type} {message_text(each)}".strip() for each in others)
+    return replace(first, data=clipped(f"and {len(decoded) - 1} more: {later}", LONGEST)) if others else first
+
+
+def _shortened(value: Any) -> Any:
+    if isinstance(value, dict):
+        fields = {clipped(name, LONGEST): _shortened(field) for name, field in islice(value.items(), MAX_FIELDS)}
+        return fields | {"…": f"{len(value) - MAX_FIELDS} more"} if len(value) > MAX_FIELDS else fields
+    if isinstance(value, list):
+        half = MAX_ELEMENTS // 2
+        if len(value) > MAX_ELEMENTS:
+            value = [*value[:half], f"… {len(value) - MAX_ELEMENTS} more", *value[-half:]]
+        return list(map(_shortened, value))
+    if isinstance(value, bytes):
+        return shown(value, LONGEST)
+    return value[:LONGEST] + "…" if isinstance(value, str) and len(value) > LONGEST else value
 
 
 def _payload(carrier: Transfer | FileCall, offset: int) -> str:

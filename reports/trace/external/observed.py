@@ -12,9 +12,12 @@ from ...judged_run import JudgedRun
 from ...record import Crash, Finding
 from ...server_record import RoleSpan, ServerRecord
 from ...traffic.contacts import Contacts
+from ...traffic.execution import Execution
 from ...traffic.observations import Traffic
+from ...traffic.reassembly import Messages
 from ...traffic.transfer import Transfer
 from . import refs
+from .code.attribution import Attribution
 from .faults import FaultEnd, InjectedFault, fault_ends
 from .network import Network
 from .refs import Ref, Stage
@@ -29,6 +32,8 @@ class Observed:
 
     A run `is_minimal` if shrinking could remove none of its faults. In a run that `is_scripted`, each fault prepared
     the next one. In both, faults matter even if they ended long before the failure.
+
+    `messages` may be passed to avoid decoding the traffic again. `execution` has the source lines from a replay.
     """
 
     run: JudgedRun
@@ -37,6 +42,8 @@ class Observed:
     groups: Mapping[str, str] = field(default_factory=dict)
     is_minimal: bool = False
     is_scripted: bool = False
+    messages: Messages | None = None
+    execution: Execution = field(default_factory=Execution)
 
     @cached_property
     def servers(self) -> ServerRecord:
@@ -51,7 +58,11 @@ class Observed:
 
     @cached_property
     def network(self) -> Network:
-        return Network(self.traffic, self.faults)
+        return Network(self.traffic, self.messages or Messages(self.traffic), self.faults)
+
+    @cached_property
+    def attribution(self) -> Attribution | None:
+        return Attribution(self) if self.execution.steps else None
 
     @cached_property
     def contacts(self) -> Contacts:
@@ -115,6 +126,7 @@ class Observed:
         yield from (Ref(fault.injected, "disk stall", fault) for fault in self.faults if fault.disk_stall)
         yield from (fault.ref for fault in self.faults)
         yield from dict.fromkeys(end for ends in self.fault_ends.values() for end in ends)
+        yield from self.attribution.wake_ups() if self.attribution else ()
         yield from map(refs.role, self.servers.roles)
         yield from map(refs.log, self.servers.logs)
         yield from map(refs.report, self.servers.events)

@@ -17,6 +17,7 @@ from ...traffic.whereabouts import Whereabouts
 from ...words import plain
 from ..schema import CONTEXT, IMPORTANT, RELEVANT, Field, Key
 from . import refs
+from .elections import last_election
 from .faults import BLOCKING, InjectedFault, loss_text
 from .observed import Observed
 from .refs import Selected
@@ -38,7 +39,13 @@ class WrittenValues:
         killed_at = {
             name: [kill.start for kill in self._kills if name in kill.targets] for name in observed.servers.names
         }
-        self._follower = Follower(observed.traffic, killed_at, observed.failed_at, observed.run.record.started_at)
+        self._follower = Follower(
+            observed.traffic,
+            killed_at,
+            observed.failed_at,
+            observed.run.record.started_at,
+            observed.network.messages.searchable(),
+        )
         violation = observed.run.violation
         contradicts = violation.contradicts if violation else None
         self._contradicted = None if contradicts is None else observed.operations.get(contradicts)
@@ -68,6 +75,7 @@ class WrittenValues:
         network, missed = self._observed.network, self._missed
         if missed is not None:
             yield from self._copies(missed)
+            yield from last_election(self._observed, self._reader, missed.write.invoked, self._responded)
             if not missed.was_copied:
                 yield from self._last_peer_message(missed.server, missed.write.invoked, missed.acknowledged)
             for transfer in self._observed.traffic.transfers:
@@ -134,5 +142,5 @@ class WrittenValues:
     def _last_peer_message(self, server: str, first: int, last: int) -> Selected:
         arrivals = (each for each in reversed(self._observed.traffic.transfers) if first <= each.arrived <= last)
         from_peers = (each for each in arrivals if each.dst == server and each.src in self._observed.servers.names)
-        if message := next(from_peers, None):
+        if message := next(filter(self._observed.network.is_message, from_peers), None):
             yield self._observed.network.refs_of(message)[-1], Key("last peer message before the response", RELEVANT)

@@ -1,0 +1,102 @@
+"""Groups a server's steps into activities. An activity lasts from a wake-up until the server is idle again.
+
+A task that waits for the disk or is suspended stays in its activity. After any other wait, the reason for its work is
+unknown, unless it then responds to a request: see `Activity.continued`.
+"""
+
+from collections.abc import Container, Iterable
+from dataclasses import dataclass, field
+
+from ....traffic.execution import Step
+
+
+@dataclass(eq=False)
+class Activity:
+    """The steps of all tasks in one busy period of a server.
+
+    Attributes:
+        is_start: Whether the activity is the server's startup.
+        is_cut_off: Whether the recording paused while one of its tasks was waiting for the disk.
+        continued: The later steps of the tasks that went on to respond to its requests.
+        handlers: For each response to an earlier request, the steps of its task since that request.
+    """
+
+    server: str
+    time: int
+    is_start: bool = False
+    is_cut_off: bool = False
+    steps: list[Step] = field(default_factory=list)
+    reads: list[Step] = field(default_factory=list)
+    continued: list[Step] = field(default_factory=list)
+    handlers: dict[Step, list[Step]] = field(default_factory=dict)
+
+
+def activities_of(server: str, steps: Iterable[Step], accepted: Container[int]) -> list[Activity]:
+    """`accepted` are the connections that other nodes opened to the server, on which it receives requests."""
+    grouper = _Grouper(server, accepted)
+    for step in steps:
+        grouper.add(step)
+    return grouper.activities
+
+
+class _Grouper:
+    def __init__(self, server: str, accepted: Container[int]) -> None:
+        self.activities: list[Activity] = []
+        self._server = server
+        self._accepted = accepted
+        self._current: Activity | None = None
+        self._blocked: dict[int, Activity] = {}
+        self._histories: dict[int, list[tuple[Activity, Step]]] = {}
+        """The steps of each task since it started or last looked for input."""
+
+    def add(self, step: Step) -> None:
+        match step.kind:
+            case "idle":
+                is_loading = self._current is not None and self._current.is_start and not self._current.steps
+                self._current = self._current if is_loading else None
+            case "gap" | "start":
+                self._interrupt(step)
+            case "sleep":
+                self._blocked.pop(step.task, None)
+            case "poll" | "exit":
+                self._blocked.pop(step.task, None)
+                history = self._histories.pop(step.task, [])
+                # A goroutine that ends after its response was started for the request, as in net/rpc.
+                if history and (step.kind == "exit" or history[0][1].kind == "read"):
+                    self._link_response(history)
+            case _:
+                self._add_work(step)
+
+    def _interrupt(self, step: Step) -> None:
+        for activity in self._blocked.values():
+            activity.is_cut_off = step.kind == "gap"
+        self._current, self._blocked, self._histories = None, {}, {}
+        if step.kind == "start":
+            self._begin(step).is_start = True
+
+    def _add_work(self, step: Step) -> None:
+        activity = self._blocked.get(step.task) or self._current
+        if activity is None or (activity.is_start and step.kind == "read"):
+            activity = self._begin(step)
+        activity.steps.append(step)
+        self._histories.setdefault(step.task, []).append((activity, step))
+        if step.kind == "read":
+            activity.reads.append(step)
+        elif step.kind in ("file", "suspend"):
+            self._blocked[step.task] = activity
+
+    def _begin(self, step: Step) -> Activity:
+        self._current = Activity(self._server, step.time)
+        self.activities.append(self._current)
+        return self._current
+
+    def _link_response(self, history: list[tuple[Activity, Step]]) -> None:
+        request, first = history[0]
+        reads = [first] if first.kind == "read" else request.reads
+        connections = {read.connection for read in reads if read.connection in self._accepted}
+        for index, (activity, step) in enumerate(history):
+            if step.kind == "send" and step.connection in connections:
+                if activity is not request:
+                    request.continued += (each for owner, each in history[:index] if owner is not request)
+                    activity.handlers[step] = [each for _, each in history[:index]]
+                return

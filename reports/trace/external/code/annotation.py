@@ -1,0 +1,171 @@
+"""Fills `Event.code` and `Trace.functions`, within a size limit. Key events get their share first."""
+
+import zlib
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import zip_longest
+from math import log
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from ....traffic.execution import Line
+from ....traffic.transfer import Transfer
+from ....words import counted
+from ...schema import CONTEXT, Call, Event, Function, Trace
+from ..refs import Ref
+from .activities import Activity
+from .attribution import Attribution, Executed
+from .functions import TOP_LEVEL, FunctionIndex, SourceFunction
+
+MAX_CALLS: Final = 40
+MAX_CALLS_BYTES: Final = 12_000
+MAX_SOURCE_BYTES: Final = 18_000
+"""Both are compressed sizes. Base64 adds a third in a report."""
+UNFOLDED_CALLS: Final = 4
+SMALL_FUNCTION_LINES: Final = 3
+LOOK_AT_EVENTS: Final = 3
+
+
+def with_code(trace: Trace, timeline: Sequence[Ref], attribution: Attribution) -> Trace:
+    """Add the executed lines to a trace whose event ids are positions in the `timeline`."""
+    annotator = _Annotator(attribution.activities)
+    events = {event.id: event for event in trace.events}
+    main_events: dict[Activity, int] = {}
+    by_priority = sorted(trace.events, key=lambda event: _priority(event, trace.failure or 0))
+    for event in by_priority:
+        executed = attribution.executed(timeline[event.id])
+        if executed is None or not executed.lines:
+            continue
+        is_whole = event.kind == "heal" or (
+            event.kind in ("deliver", "timer") and event.node == executed.activity.server
+        )
+        if is_whole:
+            main_events.setdefault(executed.activity, event.id)
+        is_repeated = not is_whole or (executed.burst > 1 and main_events[executed.activity] != event.id)
+        events[event.id] = annotator.annotated(event, executed, is_repeated=is_repeated)
+    for id, cause in _senders(events, timeline, attribution, main_events):
+        events[id] = replace(events[id], cause=cause)
+
+    with_calls = [events[event.id] for event in by_priority if events[event.id].code]
+    conclusions = replace(trace.conclusions, look_at=_look_at([event for event in with_calls if event.key]))
+    return replace(
+        trace, events=tuple(events.values()), functions=annotator.functions(with_calls), conclusions=conclusions
+    )
+
+
+class _Annotator:
+    def __init__(self, activities: Sequence[Activity]) -> None:
+        self._index = FunctionIndex()
+        self._numbers: dict[SourceFunction, int] = {}
+        self._limit = _SizeLimit(MAX_CALLS_BYTES)
+        paths = [{line for step in activity.steps for line in step.lines} for activity in activities]
+        distinct_paths = set(map(frozenset, filter(None, paths)))
+        counts = Counter(line for path in distinct_paths for line in path)
+        self._rarity = {line: log((len(distinct_paths) + 1) / count) for line, count in counts.items()}
+        """Nearly zero for the lines of a dispatch loop, which every activity executes."""
+
+    def annotated(self, event: Event, executed: Executed, *, is_repeated: bool) -> Event:
+        lines: defaultdict[SourceFunction, list[Line]] = defaultdict(list)
+        for line in dict.fromkeys(executed.lines):
+            if function := self._index.function_at(line):
+                lines[function].append(line)
+        ranked = sorted(lines, key=lambda function: self._relevance(function, lines[function]), reverse=True)
+        entries = {function: min(line.number for line in own) for function, own in lines.items()}
+        if executed.ends_at_event and (last := self._index.function_at(executed.lines[-1])):
+            ranked.sort(key=lambda function: function is not last)
+            entries[last] = executed.lines[-1].number
+
+        unnumbered = [function for function in ranked[:MAX_CALLS] if function not in self._numbers]
+        numbers = self._numbers | {function: number for number, function in enumerate(unnumbered, len(self._numbers))}
+        calls = tuple(
+            Call(
+                function=numbers[function],
+                lines=tuple(sorted(line.number for line in lines[function])),
+                depth=min(rank, 1),
+                entry=entries[function] if rank == 0 else 0,
+                is_minor=rank >= UNFOLDED_CALLS,
+            )
+            for rank, function in enumerate(ranked[:MAX_CALLS])
+        )
+        if not calls or not self._admits(calls, unnumbered):
+            return event
+        self._numbers = numbers
+        event = replace(event, code=calls, executed_by=executed.activity.server, repeats_code=is_repeated)
+        return _labeled(event, executed, omitted=len(ranked) - len(calls))
+
+    def functions(self, events: Sequence[Event]) -> tuple[Function, ...]:
+        """Include the source of each key event's first function, then of each one's second function, and so on."""
+        turns = zip_longest(*(event.code for event in events if event.key))
+        calls = [*(call for turn in turns for call in turn if call), *(call for event in events for call in event.code)]
+        found, limit = list(self._numbers), _SizeLimit(MAX_SOURCE_BYTES)
+        functions = {}
+        for number in dict.fromkeys(call.function for call in calls):
+            function = found[number]
+            text = function.file.lines[function.first - 1 : function.last]
+            source = tuple(line.rstrip().expandtabs(4) for line in text)
+            kept = source if limit.admits(source) else ()
+            functions[number] = Function(function.file.path, function.name, function.first, kept)
+        return tuple(functions[number] for number in sorted(functions))
+
+    def _relevance(self, function: SourceFunction, lines: Sequence[Line]) -> tuple[bool, float]:
+        is_small = function.last - function.first < SMALL_FUNCTION_LINES
+        return not is_small and function.name != TOP_LEVEL, sum(self._rarity[line] for line in lines)
+
+    def _admits(self, calls: tuple[Call, ...], new_functions: Sequence[SourceFunction]) -> bool:
+        headings = [(function.file.path, function.name, function.first) for function in new_functions]
+        return self._limit.admits((calls, headings))
+
+
+class _SizeLimit:
+    """Admits values while their total size as compressed JSON stays within a number of bytes."""
+
+    def __init__(self, max_bytes: int) -> None:
+        self._bytes_left = max_bytes
+        self._compressor = zlib.compressobj()
+
+    def admits(self, value: object) -> bool:
+        compressor = self._compressor.copy()
+        emitted = len(compressor.compress(msgspec.json.encode(value)))
+        if emitted + len(compressor.copy().flush()) > self._bytes_left:
+            return False
+        self._compressor = compressor
+        self._bytes_left -= emitted
+        return True
+
+
+def _priority(event: Event, failure: int) -> tuple[int, bool, int]:
+    return event.key.rank if event.key else CONTEXT + 1, not event.nearby, abs(failure - event.id)
+
+
+def _labeled(event: Event, executed: Executed, omitted: int) -> Event:
+    notes = [executed.scope] if executed.scope else []
+    if executed.burst > 1:
+        notes.append(f"shared by a burst of {executed.burst} messages")
+        event = replace(event, text=f"{event.text} (in a burst of {executed.burst})".strip())
+    if executed.activity.is_cut_off and not executed.ends_at_event:
+        notes.append("later lines were not recorded")
+    if omitted:
+        notes.append(f"{counted(omitted, 'function')} omitted")
+    return replace(event, details=event.details | {"source lines": "; ".join(notes)}) if notes else event
+
+
+def _senders(
+    events: Mapping[int, Event], timeline: Sequence[Ref], attribution: Attribution, main_events: Mapping[Activity, int]
+) -> Iterator[tuple[int, int]]:
+    """Pair each message with the wake-up that sent it. Its own event shows only the receiver's code."""
+    for event in events.values():
+        subject = timeline[event.id].subject
+        if event.cause is None and isinstance(subject, Transfer):
+            sender = attribution.sender_of(subject)
+            if sender is not None and sender in main_events and len(sender.reads) <= 1:
+                yield event.id, main_events[sender]
+
+
+def _look_at(key_events: Sequence[Event]) -> tuple[int, ...]:
+    """The best key events whose main functions took different paths."""
+    by_path: dict[Call, int] = {}
+    for event in key_events:
+        by_path.setdefault(event.code[0], event.id)
+    return tuple(by_path.values())[:LOOK_AT_EVENTS]

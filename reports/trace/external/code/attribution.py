@@ -1,0 +1,219 @@
+"""Finds the executed lines that belong to each event. Reads are matched to messages by connection and byte offset."""
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import accumulate
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from splitbrain.nemesis.family import KILLS
+from splitbrain.support.units import MILLISECOND
+
+from ....record import Crash, Finding
+from ....traffic.execution import Line, Step
+from ....traffic.observations import FileCall
+from ....traffic.transfer import Transfer
+from ..faults import FaultEnd, InjectedFault
+from ..refs import Ref
+from .activities import Activity, activities_of
+from .windows import MARGIN_NS
+
+if TYPE_CHECKING:
+    from ..observed import Observed
+
+SLICE_NS: Final = 2 * MILLISECOND
+"""Syncs and suspensions have the time at which the server's time slice ended, up to this long after their step."""
+
+
+@dataclass(frozen=True)
+class Executed:
+    """The lines of one event, in the order of execution.
+
+    Attributes:
+        activity: The activity that executed them.
+        burst: The number of messages that the lines may belong to.
+        scope: Describes the lines if they are not simply those of the event's thread.
+        ends_at_event: Whether the last line led directly to the event.
+    """
+
+    activity: Activity
+    lines: Sequence[Line]
+    burst: int = 1
+    scope: str = ""
+    ends_at_event: bool = False
+
+
+class _Position(NamedTuple):
+    activity: Activity
+    offset: int
+
+    @property
+    def step(self) -> Step:
+        return self.activity.steps[self.offset]
+
+
+class Attribution:
+    def __init__(self, observed: "Observed") -> None:
+        self.activities: list[Activity] = []
+        self._observed = observed
+        self._messages = observed.network.messages
+        self._streams: defaultdict[tuple[str, int], list[Transfer]] = defaultdict(list)
+        self._links: defaultdict[tuple[str, str], list[Transfer]] = defaultdict(list)
+        for transfer in observed.traffic.transfers:
+            self._streams[transfer.dst, transfer.connection].append(transfer)
+            if transfer not in self._messages.control:
+                self._links[transfer.src, transfer.dst].append(transfer)
+        self._ends = {key: list(accumulate(each.size for each in stream)) for key, stream in self._streams.items()}
+
+        self._readers: dict[Transfer, list[Activity]] = {}
+        self._sends: dict[tuple[str, int, int], _Position] = {}
+        self._positions: defaultdict[tuple[str, str], list[_Position]] = defaultdict(list)
+        for server, steps in observed.execution.steps.items():
+            accepted = {stream[0].connection for stream in self._streams.values() if stream[0].dialler != server}
+            self.activities += activities_of(server, steps, accepted - {0})
+        for activity in self.activities:
+            self._index(activity)
+        for positions in self._positions.values():
+            positions.sort(key=lambda position: position.step.time)
+
+    def wake_ups(self) -> Iterator[Ref]:
+        """The activities that sent a message or changed a file without having read a known message."""
+        traffic = self._observed.traffic
+        sends = filter(None, map(self._send_of, (*traffic.transfers, *traffic.undelivered)))
+        senders = {send.activity for send in sends if send.step not in send.activity.handlers}
+        readers = {activity for activities in self._readers.values() for activity in activities}
+        for activity in self.activities:
+            kinds = {step.kind for step in activity.steps}
+            has_effect = activity in senders or "file" in kinds
+            if has_effect and "lines" in kinds and activity not in readers and not activity.is_start:
+                yield Ref(activity.time, "deliver", activity)
+
+    def sender_of(self, transfer: Transfer) -> Activity | None:
+        send = self._send_of(transfer)
+        return send.activity if send else None
+
+    def executed(self, ref: Ref) -> Executed | None:
+        match ref.subject:
+            case Activity() as activity:
+                return Executed(activity, _lines(activity.steps))
+            case Transfer() as transfer if ref.stage == "deliver" and transfer.dst in self._observed.execution.steps:
+                return self._after_read(transfer)
+            case Transfer() as transfer:
+                return self._before_send(transfer)
+            case int(index):
+                return self._of_operation(index, is_request=ref.stage == "invoke")
+            case FileCall() as call if call.path:
+                return self._leading_to(call.server, "file", call.time, SLICE_NS if call.call == "sync" else 0)
+            case InjectedFault(family="stall", targets=(server, *_)):
+                return self._leading_to(server, "suspend", ref.time, SLICE_NS)
+            case FaultEnd(fault, servers) if fault.family in KILLS:
+                return self._startup(servers, fault.start, ref.time)
+            case Crash() as crash:
+                return self._last_lines(crash.node or crash.server, ref.time)
+            case Finding(is_check=False) as finding:
+                return self._last_lines(finding.node, ref.time)
+        return None
+
+    def _index(self, activity: Activity) -> None:
+        for message in self._messages_of(activity.server, activity.reads):
+            self._readers.setdefault(message, []).append(activity)
+        for offset, step in enumerate(activity.steps):
+            position = _Position(activity, offset)
+            self._positions[activity.server, step.kind].append(position)
+            if step.kind == "send":
+                self._sends[activity.server, step.connection, step.time] = position
+
+    def _send_of(self, transfer: Transfer) -> _Position | None:
+        is_control = transfer in self._messages.control
+        return None if is_control else self._sends.get((transfer.src, transfer.connection, transfer.sent))
+
+    def _messages_of(self, server: str, reads: Iterable[Step]) -> set[Transfer]:
+        pieces = []
+        for read in reads:
+            key = server, read.connection
+            if read.connection and key in self._ends:
+                first = bisect_right(self._ends[key], read.offsets.start)
+                last = bisect_left(self._ends[key], read.offsets.stop)
+                pieces += self._streams[key][first : last + 1]
+        return set(map(self._messages.last_piece, pieces)) - self._messages.control
+
+    def _count(self, server: str, reads: Sequence[Step]) -> int:
+        unidentified = sum(not read.connection for read in reads)
+        return unidentified + sum(map(self._messages.count, self._messages_of(server, reads)))
+
+    def _after_read(self, message: Transfer) -> Executed | None:
+        """The lines of the reading task, and of the tasks that read nothing, to which it may have passed the work."""
+        if message not in self._readers:
+            return None
+        server, activities = message.dst, self._readers[message]
+        reads = [read for activity in activities for read in activity.reads]
+        readers = {read.task for read in reads if message in self._messages_of(server, [read])}
+        other_readers = {read.task for read in reads if self._count(server, [read])} - readers
+        steps = []
+        for activity in activities:
+            after_read = activity.steps[activity.steps.index(activity.reads[0]) :]
+            steps += [step for step in (*after_read, *activity.continued) if step.task not in other_readers]
+        if all(step.task in readers for step in steps if step.lines):
+            own_reads = [read for read in reads if read.task in readers]
+            return Executed(activities[-1], _lines(steps), self._count(server, own_reads))
+        return Executed(activities[-1], _lines(steps), self._count(server, reads), "all threads after the read")
+
+    def _before_send(self, message: Transfer) -> Executed | None:
+        send = self._send_of(message)
+        if send is None:
+            return None
+        activity, task = send.activity, send.step.task
+        steps = activity.steps[: send.offset]
+        if any(read.task == task and read.connection == message.connection for read in activity.reads):
+            other_readers = {read.task for read in activity.reads} - {task}
+            steps = [step for step in steps if not (step.lines and step.task in other_readers)]
+        has_other_tasks = any(step.lines and step.task != task for step in steps)
+        reads = [step for step in steps if step.kind == "read"]
+        if not has_other_tasks:
+            reads = [read for read in reads if read.task == task] or reads
+        lines = _lines((*activity.handlers.get(send.step, ()), *steps))
+        scope = "all threads before the send" if has_other_tasks else ""
+        return Executed(activity, lines, self._count(activity.server, reads), scope)
+
+    def _of_operation(self, index: int, *, is_request: bool) -> Executed | None:
+        """The lines of the last message between the client and its server during the operation."""
+        operation = self._observed.operations[index]
+        client, server = operation.node or "", self._observed.server_of(operation)
+        start, end = operation.invoked, operation.completed or self._observed.run.record.ended_at
+        link = self._links[client, server] if is_request else self._links[server, client]
+        during = link[bisect_left(link, start, key=_arrival) : bisect_right(link, end, key=_arrival)]
+        messages = list(dict.fromkeys(self._messages.last_piece(each) for each in during if each.sent >= start))
+        if not messages or (operation.outcome == "info" and not is_request):
+            return None
+        executed = self._after_read(messages[-1]) if is_request else self._before_send(messages[-1])
+        if executed and len(messages) > 1:
+            return replace(executed, scope=f"the last of the operation's {len(messages)} messages")
+        return executed
+
+    def _leading_to(self, server: str, kind: str, time: int, tolerance: int) -> Executed | None:
+        positions = self._positions[server, kind]
+        index = bisect_right(positions, time, key=lambda position: position.step.time) - 1
+        if index < 0 or positions[index].step.time < time - tolerance:
+            return None
+        activity, offset = position = positions[index]
+        steps = [step for step in activity.steps[: offset + 1] if step.task == position.step.task]
+        return Executed(activity, _lines(steps), ends_at_event=True)
+
+    def _last_lines(self, server: str, time: int) -> Executed | None:
+        executed = self._leading_to(server, "lines", time, MARGIN_NS)
+        return executed and replace(executed, scope=f"the last thread that ran on {server}")
+
+    def _startup(self, servers: Sequence[str], killed: int, restarted: int) -> Executed | None:
+        starts = [each for each in self.activities if each.is_start and each.server in servers]
+        starts = [each for each in starts if killed <= each.time <= restarted + MARGIN_NS]
+        start = max(starts, key=lambda each: len(each.steps), default=None)
+        return start and Executed(start, _lines(start.steps), scope=f"the startup of {start.server}")
+
+
+def _lines(steps: Iterable[Step]) -> list[Line]:
+    return [line for step in steps for line in step.lines]
+
+
+def _arrival(transfer: Transfer) -> int:
+    return transfer.arrived

@@ -1,0 +1,42 @@
+"""Chooses the times at which a replay records source lines. Recording a whole run could take minutes."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from splitbrain.support.units import MILLISECOND
+
+from ....traffic.execution import Intervals, Windows
+from ...schema import Event, Trace
+
+MARGIN_NS: Final = 20 * MILLISECOND
+CONTEXT_EVENTS: Final = 400
+"""The number of events before the failure that get source lines, besides the key events and the nearby ones."""
+LAST_FAULTS: Final = 4
+
+
+def windows_of(trace: Trace) -> Windows:
+    servers = [node.name for node in trace.nodes if node.kind == "server"]
+    earlier = [event for event in trace.events if event.id <= (trace.failure or 0)]
+    context = [*earlier[-CONTEXT_EVENTS:], *(event for event in earlier if event.nearby)]
+    return Windows(
+        key=Intervals(_around(trace.key_events, servers)),
+        context=Intervals(_around(context, servers)),
+        restarts=Intervals(_downtimes(earlier)),
+    )
+
+
+def _around(events: Sequence[Event], servers: Sequence[str]) -> Iterator[tuple[str, int, int]]:
+    for event in events:
+        involved = [name for name in servers if name in (event.node, event.sender, event.server, *event.targets)]
+        for server in involved or servers:
+            time = event.sent if server == event.sender and event.sent is not None else event.time
+            yield server, max(0, time - MARGIN_NS), time + MARGIN_NS
+
+
+def _downtimes(events: Sequence[Event]) -> Iterator[tuple[str, int, int]]:
+    """The times in which the targets of the key faults and of the last faults may restart."""
+    faults = [event for event in events if event.kind == "fault"]
+    ends = {event.fault: event.time for event in events if event.kind == "heal"}
+    for fault in (*(each for each in faults if each.key), *faults[-LAST_FAULTS:]):
+        end = ends.get(fault.fault, events[-1].time)
+        yield from ((server, fault.time, end + MARGIN_NS) for server in fault.targets)

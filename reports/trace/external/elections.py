@@ -1,0 +1,54 @@
+"""Selects the last election before a read that missed a write.
+
+Election messages are recognized by their method, their text, or the function that handled them.
+"""
+
+import re
+from typing import Final
+
+from ...traffic.transfer import Transfer
+from ..schema import IMPORTANT, RELEVANT, Key
+from . import refs
+from .code.functions import FunctionIndex
+from .observed import Observed
+from .refs import Selected
+
+MAX_PEERS: Final = 2
+SEARCHED_BYTES: Final = 400
+
+_VOTE: Final = re.compile(r'vote(?!r)\w*+(?!"?\s*[:=])', re.IGNORECASE)
+"""Matches `RequestVote` and `{"type": "vote"}`, but not a field that every message has, as in `{"voted": 0}`."""
+
+
+def last_election(observed: Observed, reader: str, written: int, read: int) -> Selected:
+    """Select the last request and response between the `reader` and each peer, from the first fault on."""
+    since = min((written, *(fault.start for fault in observed.faults)))
+    peers = set(observed.servers.names) - {reader}
+    functions = FunctionIndex()
+    latest: dict[str, dict[str, Transfer]] = {}
+    for transfer in reversed(observed.traffic.transfers):
+        peer = {transfer.src: transfer.dst, transfer.dst: transfer.src}.get(reader, "")
+        is_candidate = peer in peers and since <= transfer.arrived <= read and observed.network.is_message(transfer)
+        if is_candidate and transfer.src not in latest.get(peer, ()) and _is_vote(observed, functions, transfer):
+            latest.setdefault(peer, {})[transfer.src] = transfer
+    # Votes that a partition held back arrive long after the election that they belong to.
+    exchanges = sorted(latest.values(), key=lambda exchange: any(each.is_late for each in exchange.values()))
+    for index, exchange in enumerate(exchanges[:MAX_PEERS]):
+        for transfer in exchange.values():
+            rank = IMPORTANT if index == 0 and transfer.arrived >= written else RELEVANT
+            yield refs.delivery(transfer), Key("last election before the read", rank)
+
+
+def _is_vote(observed: Observed, functions: FunctionIndex, transfer: Transfer) -> bool:
+    messages = observed.network.messages
+    if transfer in messages.decoded:
+        first = messages.decoded[transfer][0]
+        texts = [first.name, *(value for value in first.fields.values() if isinstance(value, str))]
+        return any(map(_VOTE.search, texts))
+    if _VOTE.search(messages.payload(transfer)[:SEARCHED_BYTES].decode(errors="replace")):
+        return True
+    executed = observed.attribution and observed.attribution.executed(refs.delivery(transfer))
+    if not executed or executed.burst > 1:
+        return False
+    called = set(map(functions.function_at, executed.lines))
+    return any(_VOTE.search(function.name) for function in called if function)

@@ -1,0 +1,104 @@
+"""Recognizes the RPC protocol of a connection, and finds the messages that each of its transfers completes."""
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from ..transfer import Transfer
+from . import gob
+from .decoder import Budget, Decoded, Decoder
+
+if TYPE_CHECKING:
+    from .protobuf import Schemas
+
+_HTTP2: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+_PREFACE: Final = re.compile(re.escape(_HTTP2) + rb"|CONNECT \S+ HTTP/1.0\n\n|HTTP/1.0 200 Connected to Go RPC\n\n")
+"""The bytes before the first frame. `rpc.DialHTTP` starts with an HTTP request."""
+_OPENING_BYTES: Final = 200
+
+
+class Completed(NamedTuple):
+    """The last of the `pieces` completes the `messages`. There are none if the pieces have only control frames."""
+
+    pieces: list[Transfer]
+    messages: list[Decoded]
+
+
+class RpcStreams:
+    """Decodes the connections of one run. `files` are those that the run opened, and may contain descriptors."""
+
+    def __init__(self, files: Sequence[str]) -> None:
+        self.needs_grpc_extra = False
+        self._files = files
+        self._budget = Budget()
+        self._schemas: Schemas | None = None
+
+    def decode(self, transfers: Sequence[Transfer]) -> Iterator[Completed]:
+        """Decode one connection's transfers, given in the order of sending. Each direction stops at its first error."""
+        requests = [each for each in transfers if each.src == each.dialler]
+        responses = [each for each in transfers if each.src != each.dialler]
+        for decoder, direction in zip(self._decoders(_opening(requests)), (requests, responses), strict=False):
+            with suppress(ValueError):
+                yield from self._decode_direction(decoder, direction)
+
+    def _decode_direction(self, decoder: Decoder, transfers: Sequence[Transfer]) -> Iterator[Completed]:
+        to_skip = _preface_size(_opening(transfers))
+        pieces = []
+        for transfer in transfers:
+            if len(transfer.data) < transfer.size:
+                return
+            pieces.append(transfer)
+            decoded = decoder.feed(transfer.data[to_skip:])
+            messages = [Decoded(name, self._unpacked(fields, 0)) for name, fields in decoded]
+            to_skip = max(0, to_skip - transfer.size)
+            if messages or not decoder.is_within_message:
+                yield Completed(pieces, messages)
+                pieces = []
+
+    def _decoders(self, opening: bytes) -> list[Decoder]:
+        if gob.OPENING.match(opening, _preface_size(opening)):
+            return [gob.NetRpc(self._budget), gob.NetRpc(self._budget)]
+        if not opening.startswith(_HTTP2) or self.needs_grpc_extra:
+            return []
+        try:
+            from .grpc import Grpc
+            from .protobuf import Schemas
+        except ImportError:
+            self.needs_grpc_extra = True
+            return []
+        self._schemas = self._schemas or Schemas(self._files, self._budget)
+        methods: dict[int, str] = {}
+        return [Grpc(self._schemas, self._budget, methods, is_response=is_response) for is_response in (False, True)]
+
+    def _unpacked(self, value: Any, depth: int) -> Any:
+        """Decode fields of bytes that contain gob, JSON or text, as the command of a log entry often does."""
+        self._budget.spend(depth=depth)
+        if isinstance(value, dict):
+            return {name: self._unpacked(field, depth + 1) for name, field in value.items()}
+        if isinstance(value, list):
+            return [self._unpacked(element, depth + 1) for element in value]
+        if isinstance(value, bytes):
+            with suppress(ValueError, RecursionError):
+                return self._content(value, depth + 1)
+        return value
+
+    def _content(self, data: bytes, depth: int) -> Any:
+        if gob.OPENING.match(data):
+            parser = gob.Gob(self._budget)
+            ((_, value),) = parser.feed(data)
+            return data if parser.unread else self._unpacked(value, depth)
+        if data.startswith(b'{"'):
+            return self._unpacked(json.loads(data), depth)
+        text = data.decode()
+        return text if text.isprintable() else data
+
+
+def _opening(transfers: Sequence[Transfer]) -> bytes:
+    return b"".join(each.data[:_OPENING_BYTES] for each in transfers[:_OPENING_BYTES])[:_OPENING_BYTES]
+
+
+def _preface_size(opening: bytes) -> int:
+    preface = _PREFACE.match(opening)
+    return preface.end() if preface else 0
