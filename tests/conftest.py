@@ -43,6 +43,8 @@ os.environ["SPLITBRAIN_VERBOSE"] = "1"
 os.environ["SPLITBRAIN_JOBS"] = "1"
 # No test depends on the day on which it runs.
 os.environ["SPLITBRAIN_DATE"] = "seeded"
+# Recording source lines can add a replay to each failure of an external server. Its own tests turn it on.
+os.environ["SPLITBRAIN_SOURCE"] = "off"
 
 settings.register_profile("repeatable", derandomize=True, database=None, deadline=None)
 settings.load_profile("repeatable")

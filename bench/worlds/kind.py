@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
@@ -13,6 +14,9 @@ from ..definition.test import Test
 from .abilities import Abilities
 from .provenance import Provenance
 from .world import InspectedWorld, World
+
+if TYPE_CHECKING:
+    from .tracer.lines.recorder import LineRecording
 
 
 @dataclass(frozen=True)
@@ -37,6 +41,8 @@ class Setting:
     """Is told what the start waits for."""
     plan: Plan | None = None
     """For a world that must prepare for some faults before its servers start."""
+    lines: "LineRecording | None" = None
+    """Receives the source lines that simulated servers execute. It requires `trace`."""
 
 
 @dataclass(frozen=True)

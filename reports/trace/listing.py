@@ -104,10 +104,8 @@ class _Printer:
             self._printed.add(call)
             yield Line("")
             yield Line(self._function(call), "strong")
-            yield Line(
-                f"  * executed by {event.executed_by or event.node} at {milliseconds(event.time - self._trace.origin)} ms",
-                "dim",
-            )
+            time = milliseconds(event.time - self._trace.origin)
+            yield Line(f"  * executed by {event.executed_by or event.node} at {time} ms", "dim")
             for number, line in enumerate(dedent("\n".join(function.source)).split("\n"), function.first_line):
                 has_run = number in call.lines
                 if number == function.first_line or any(abs(number - ran) <= 2 for ran in call.lines):

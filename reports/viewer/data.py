@@ -145,7 +145,7 @@ def _operation_rows(run: JudgedRun, operations: Sequence[Operation]) -> list[Ope
 
 
 def _faults(run: JudgedRun, end: int) -> Iterator[Interval]:
-    for fault in spans(run.history.nemesis):
+    for fault in spans(run.history.nemesis, run.record.effects):
         text = clipped(fault_text(fault.family, fault.detail or ", ".join(fault.targets)), 300)
         yield Interval(plain(fault.family), text, fault.targets, fault.start, end if fault.stop is None else fault.stop)
 

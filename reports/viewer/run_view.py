@@ -146,7 +146,7 @@ class RunView:
 
     @cached_property
     def faults(self) -> list[FaultRow]:
-        return fault_rows(self.run.record.effects, spans(self.run.history.nemesis), self.clock)
+        return fault_rows(self.run.record.effects, spans(self.run.history.nemesis, self.run.record.effects), self.clock)
 
     @cached_property
     def fault_events(self) -> dict[int, int]:
@@ -167,5 +167,8 @@ class RunView:
 
     def _timeline(self, axis: Axis, operations: Sequence[Operation], *, cycle: bool) -> Markup:
         history = self.run.history
-        names, faults = client_names(history.operations, history.labels), spans(history.nemesis)
+        names, faults = (
+            client_names(history.operations, history.labels),
+            spans(history.nemesis, self.run.record.effects),
+        )
         return timeline(axis, operations, names, faults, self.run.servers, self.counterexample, cycle=cycle)

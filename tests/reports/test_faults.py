@@ -6,6 +6,7 @@ import pytest
 from samples.handmade import MS
 
 from splitbrain.histories.event import NemesisEvent
+from splitbrain.nemesis.fault import Effect
 from splitbrain.reports import faults
 from splitbrain.reports.faults import active, in_words, spans
 from splitbrain.reports.times import TimeFormat
@@ -61,3 +62,9 @@ def test_active_includes_both_ends() -> None:
         True,
         False,
     ]
+
+
+def test_a_healed_fault_ends_before_the_servers_are_ready() -> None:
+    events = [event("start", 1, 0, "partition"), event("heal", 30)]
+    (partition,) = spans(events, [Effect(unit=0, family="partition", started=MS, stopped=5 * MS)])
+    assert partition.stop == 5 * MS

@@ -23,6 +23,7 @@ HASHED: Final = 1 << 20
 """So many bytes of a file are hashed. A library has the hash of its build in the first ones."""
 
 _ENTRY: Final = Struct("=qIHHi")
+_OF_SERVER: Final = "+"
 _SIMULATED: Final = ("/sys/", "/proc/", "/dev/", "/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf")
 _NUMBERED: Final = """
     1=write 7=poll 20=writev 23=select 24=sched_yield 26=msync 34=pause 35=nanosleep 36=getitimer 37=alarm
@@ -91,8 +92,14 @@ class TracerFiles:
                     files.append(path)
         return tuple(files)
 
+    def server_files(self) -> list[str]:
+        """Return the paths that the servers have executed or tried to read, in order."""
+        entries = os.fsdecode(self.paths).split("\0")
+        return [_source_of(entry[1:]) for entry in entries if entry.startswith(_OF_SERVER)]
+
     def _opened(self) -> list[str]:
-        paths = {_source_of(path) for path in os.fsdecode(self.paths).split("\0") if not path.startswith(_SIMULATED)}
+        entries = (entry.removeprefix(_OF_SERVER) for entry in os.fsdecode(self.paths).split("\0"))
+        paths = {_source_of(path) for path in entries if not path.startswith(_SIMULATED)}
         paths = {path for path in paths if not path.endswith("/pyvenv.cfg")}  # it has its own path in it
         return sorted(filter(str.isprintable, paths))
 

@@ -44,6 +44,10 @@ class TrafficLog:
         """A connection between two nodes begins."""
         self._connections |= dict.fromkeys(ends, Connection(len(self._connections) // 2 + 1, dialler, port))
 
+    def connection_of(self, end: int) -> int:
+        """Return the number of the connection with this end, or 0 if it is not between two nodes."""
+        return self._connections[end].number if end in self._connections else 0
+
     def add(self, src: str, dst: str, packet: Packet, *, is_lost: bool) -> None:
         """A packet of a connection has arrived now, or is lost."""
         if packet.data:

@@ -1,6 +1,7 @@
 // The upper part of the inspector: everything that was recorded about the selected event.
 
 import { durationText } from "./clock.js";
+import { stopCommand } from "./commands.js";
 import { element, link, soft } from "./dom.js";
 import { messageText } from "./filter.js";
 import { counted } from "./lists.js";
@@ -32,7 +33,8 @@ export function eventTitle({ run }, event) {
 export function eventDetails(store, event) {
   const { node = "", sends = [], changes = [], files = [], errors = [], details = {} } = event;
   const isFailure = event.kind === "violation" || event.kind === "crash";
-  const orNone = (/** @type {Child[]} */ lines) => (lines.length === 0 && event.code ? [soft("none")] : lines);
+  const isFullyRecorded = event.code && !event.executed_by;
+  const orNone = (/** @type {Child[]} */ lines) => (lines.length === 0 && isFullyRecorded ? [soft("none")] : lines);
   /** @type {[string, Child[]][]} */
   const sections = [
     ["Event", [event.text && element(isFailure ? "div.bad" : "div", {}, event.text)]],
@@ -48,6 +50,8 @@ export function eventDetails(store, event) {
   ];
   for (const [label, text] of Object.entries(details)) sections.push([label, [text]]);
   sections.push(["Key event", [event.key?.reason && soft(event.key.reason)]]);
+  const elapsed = event.time - store.run.data.origin;
+  if (store.run.trace.can_stop && elapsed > 0) sections.push(["Variables", [stopCommand(elapsed)]]);
   return sections
     .filter(([, lines]) => lines.some(Boolean))
     .map(([label, lines]) => element("div", {}, element("dt", {}, label), element("dd", {}, lines)));

@@ -31,6 +31,7 @@ export function filtered(run, filter, range) {
   if (node) tests.push((event) => nodesOf(event).includes(node));
   if (type) tests.push((event) => event.kind === type || event.message?.type === type);
   if (line) {
+    tests.push((event) => !event.repeats_code);
     tests.push((event) =>
       event.code?.some((call) => call.function === line.function && call.lines.includes(line.line)),
     );

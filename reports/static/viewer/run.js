@@ -49,7 +49,7 @@ export class Run {
      * @type {number[][]}
      */
     this.hits = this.functions.map(() => []);
-    for (const call of this.events.flatMap((event) => event.code ?? [])) {
+    for (const call of this.events.flatMap((event) => (event.repeats_code ? [] : (event.code ?? [])))) {
       const hits = this.hits[call.function];
       for (const line of call.lines) hits[line] = (hits[line] ?? 0) + 1;
     }

@@ -10,6 +10,8 @@ import { pathText, valueText } from "./values.js";
 /** @import { Call, TraceEvent } from "./types.js" */
 
 const MOST_NOTES = 3;
+/** In a longer function of an external program, the lines that did not run are folded. */
+const LONGEST_UNFOLDED = 20;
 
 /** @param {Store} store @returns {Panel} */
 export function sourcePanel(store) {
@@ -59,8 +61,15 @@ function listing(store, event, call) {
   if (!source) return element("section.listing", {}, heading, placeholder(`Executed lines: ${call.lines.join(", ")}`));
 
   const { location } = store.view;
+  const isFocused = location?.function === call.function;
+  const expand = () => store.update({ location: { function: call.function, line: first } });
+  if (call.is_minor && !isFocused) {
+    heading.append(link(`Show ${counted(call.lines.length, "executed line")}`, expand));
+    return element("section.listing.collapsed", {}, heading);
+  }
+
   const notes = notesOf(event).filter(({ at }) => at?.function === call.function);
-  const lines = highlighted(source).map((tokens, offset) => {
+  const lines = highlighted(source, file).map((tokens, offset) => {
     const line = first + offset;
     const hits = store.run.hits[call.function][line];
     const showHits = () => store.setFilter({ line: { function: call.function, line } });
@@ -74,10 +83,17 @@ function listing(store, event, call) {
       element("code", {}, tokens, texts.length > 0 && element("span.note", {}, texts.join("; "))),
     );
     row.classList.toggle("executed", call.lines.includes(line));
-    row.classList.toggle("target", location?.function === call.function && location.line === line);
+    row.classList.toggle("target", isFocused && location.line === line);
     return row;
   });
-  return element("section.listing", {}, heading, lines);
+  if (!event.executed_by || isFocused || source.length <= LONGEST_UNFOLDED)
+    return element("section.listing", {}, heading, lines);
+
+  const isShown = (/** @type {number} */ offset) =>
+    offset === 0 || call.lines.some((line) => Math.abs(line - first - offset) <= 1);
+  const fold = () => element("div.line", {}, link("⋯", expand, "Show the whole function"));
+  const folded = lines.map((row, offset) => (isShown(offset) ? row : isShown(offset - 1) && fold()));
+  return element("section.listing", {}, heading, folded);
 }
 
 /**

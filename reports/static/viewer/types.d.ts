@@ -6,7 +6,7 @@ export type Path = string[];
 
 export type Location = { function: number; line: number };
 export type SourceFunction = { file: string; name: string; first_line: number; source?: string[] };
-export type Call = { function: number; lines: number[]; depth?: number };
+export type Call = { function: number; lines: number[]; depth?: number; entry?: number; is_minor?: boolean };
 export type Message = {
   type?: string;
   fields?: Fields;
@@ -54,6 +54,8 @@ export type TraceEvent = {
   files?: FileCall[];
   synced?: boolean;
   code?: Call[];
+  executed_by?: string;
+  repeats_code?: boolean;
   errors?: string[];
   details?: Record<string, string>;
   approximate_time?: boolean;
@@ -72,6 +74,7 @@ export type Trace = {
   keys?: string[];
   windows?: TraceWindow[];
   functions?: SourceFunction[];
+  can_stop?: boolean;
   ownership?: { key: string; group: string; start: number; end: number }[];
   final_states?: FinalState[];
   conclusions?: { point_of_no_return?: number };

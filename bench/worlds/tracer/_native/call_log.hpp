@@ -32,9 +32,12 @@ public:
         if (unwritten_.size() == batch) flush();
     }
 
-    void add_path(const std::string& seen) {
+    // The paths of servers start with a plus sign.
+    void add_path(const Thread& thread, const std::string& seen) {
         std::string path = outer_path(isolation->virtual_path(seen));
-        if (path[0] == '/' && known_.insert(path).second) write_all(*paths_, {path.c_str(), path.size() + 1});
+        if (path[0] != '/') return;
+        if (thread.node().stalls.is_server) path.insert(0, "+");
+        if (known_.insert(path).second) write_all(*paths_, {path.c_str(), path.size() + 1});
     }
 
     bool is_full() const { return count_ >= most_calls; }

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ....traffic.execution import Line
 from ....traffic.transfer import Transfer
 from ....words import counted
-from ...schema import CONTEXT, Call, Event, Function, Trace
+from ...schema import CONTEXT, Call, Event, Function, Location, Trace
 from ..refs import Ref
 from .activities import Activity
 from .attribution import Attribution, Executed
@@ -92,6 +92,9 @@ class _Annotator:
         if not calls or not self._admits(calls, unnumbered):
             return event
         self._numbers = numbers
+        if executed.ends_at_event:
+            location = Location(calls[0].function, calls[0].entry)
+            event = replace(event, files=tuple(replace(file, at=location) for file in event.files))
         event = replace(event, code=calls, executed_by=executed.activity.server, repeats_code=is_repeated)
         return _labeled(event, executed, omitted=len(ranked) - len(calls))
 

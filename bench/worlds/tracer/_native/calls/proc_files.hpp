@@ -220,7 +220,7 @@ inline std::optional<std::string> stand_in(const Thread& thread, const std::stri
     Word flags = thread.argument(thread.call() == SYS_openat ? 2 : 1);
     if ((flags & O_ACCMODE) == O_WRONLY) return std::nullopt;
     std::string full = full_path(thread, path);
-    call_log.add_path(path[0] == '/' ? path : full);
+    call_log.add_path(thread, path[0] == '/' ? path : full);
     if (auto text = proc_file(thread, full)) return text;
     return (flags & O_ACCMODE) == O_RDONLY && path[0] == '/' ? seeded_library(path) : std::nullopt;
 }

@@ -24,8 +24,41 @@ inline int memory_of(Process& process) {
     return **memory;
 }
 
+// The breakpoints of source lines (../lines/) lie on top of these. The next functions access the code below them.
+inline bool read_code(Process& process, Word start, std::string& bytes) {
+    if (pread(memory_of(process), bytes.data(), bytes.size(), start) <= 0) return false;
+    auto first = process.lines.armed.lower_bound(start), last = process.lines.armed.lower_bound(start + bytes.size());
+    for (auto line = first; line != last; line++) bytes[line->first - start] = line->second;
+    return true;
+}
+
+inline void write_code(Process& process, Word start, std::string bytes) {
+    auto first = process.lines.armed.lower_bound(start), last = process.lines.armed.lower_bound(start + bytes.size());
+    for (auto line = first; line != last; line++) line->second = std::exchange(bytes[line->first - start], int3);
+    std::ignore = pwrite(memory_of(process), bytes.data(), bytes.size(), start);  // It fails only after a kill.
+}
+
 inline void write_code(Process& process, Word address, uint8_t byte) {
-    std::ignore = pwrite(memory_of(process), &byte, 1, address);  // It fails only if the process was killed.
+    write_code(process, address, std::string(1, byte));
+}
+
+struct MappedCode {
+    std::string path;
+    Word start, end;
+    Word origin;  // the address of the file's offset 0
+};
+
+inline std::vector<MappedCode> mapped_code(const Process& process) {
+    enter_folders(process.host, process.container);
+    std::vector<MappedCode> found;
+    std::istringstream lines(read_file(proc_path(process, "maps")));
+    for (std::string line; std::getline(lines, line);) {
+        Word start, end, offset;
+        bool is_code = sscanf(line.c_str(), "%" SCNx64 "-%" SCNx64 " r-xp %" SCNx64, &start, &end, &offset) == 3;
+        size_t path = line.find('/');
+        if (is_code && path != line.npos) found.push_back({line.substr(path), start, end, start - offset});
+    }
+    return found;
 }
 
 inline const Code& code_of(const std::string& program, const std::string& path) {
@@ -48,11 +81,11 @@ inline bool set_breakpoints(Process& process, const CodeMapping& mapping, bool a
         Word address = mapping.origin + offset, start = address / page_size * page_size;
         if (address < mapping.start || address >= mapping.end) continue;
         auto [entry, is_new] = pages.try_emplace(start, page_size, '\0');
-        if (is_new && pread(memory_of(process), entry->second.data(), page_size, start) < 0) return false;
+        if (is_new && !read_code(process, start, entry->second)) return false;
         uint8_t former = std::exchange(entry->second[address - start], are_set ? int3 : byte);
         if (are_set && former != byte) return false;
     }
-    for (auto& [start, bytes] : pages) std::ignore = pwrite(memory_of(process), bytes.data(), page_size, start);
+    for (auto& [start, bytes] : pages) write_code(process, start, bytes);
     return !pages.empty();
 }
 
@@ -67,18 +100,14 @@ inline void scan_code(Process& process) {
     enter_folders(process.host, process.container);
     auto& mappings = process.stalls.mappings;
     std::string program = isolation->virtual_path(target_of(proc_path(process, "exe")));
-    std::istringstream lines(read_file(proc_path(process, "maps")));
-    for (std::string line; std::getline(lines, line);) {
-        Word start, end, offset;
-        bool is_code = sscanf(line.c_str(), "%" SCNx64 "-%" SCNx64 " r-xp %" SCNx64, &start, &end, &offset) == 3;
-        if (!is_code || line.find('/') == line.npos) continue;
-        std::string path = line.substr(line.find('/'));
-        auto is_same = [&](const CodeMapping& each) { return each.start == start && each.path == path; };
+    for (const MappedCode& mapped : mapped_code(process)) {
+        const auto& [path, start, end, origin] = mapped;
+        auto is_same = [&](const CodeMapping& each) { return each.start == mapped.start && each.path == mapped.path; };
         if (std::any_of(mappings.begin(), mappings.end(), is_same)) continue;
         std::ostringstream range;
         range << std::hex << start << '-' << end;
         const Code& code = code_of(program, outer_path(isolation->virtual_path(path)));
-        CodeMapping mapping{&code, range.str(), path, start, end, start - offset};
+        CodeMapping mapping{&code, range.str(), path, start, end, origin};
         process.stalls.has_interpreter |= mapping.code->head.is_interpreter;
         if (set_breakpoints(process, mapping, true)) mappings.push_front(mapping);  // It hides an unloaded one.
     }
@@ -122,8 +151,8 @@ inline std::optional<Hit> take_breakpoint(Process& process, Word address) {
 
 // A thread that has stood at this address goes on. That is no further visit.
 inline void let_pass(Process& process, Word address) {
-    uint8_t byte = 0;
-    if (pread(memory_of(process), &byte, 1, address) != 1 || byte != int3) return;
+    std::string byte(1, 0);
+    if (!read_code(process, address, byte) || uint8_t(byte[0]) != int3) return;
     if (auto hit = take_breakpoint(process, address)) hit->mapping.resting.emplace(now() + 1, address);
 }
 

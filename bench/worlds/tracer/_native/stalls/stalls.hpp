@@ -1,6 +1,7 @@
 // Lets one thread stand at a stall point, while the others go on. The bench decides (nemesis/aiming/staller.py).
 // A visit without a stall changes nothing that a program can see: it takes no time, and does not count as a stop.
 #pragma once
+#include "../lines/breakpoints.hpp"
 #include "goroutines.hpp"
 
 namespace tracer {
@@ -36,6 +37,7 @@ inline StallAnswer visit(Thread& thread, StallPoint point) {
     auto answer = value_at<StallAnswer>(ask_bench(std::string("stall") + '\0' + bytes_of(question)), 0);
     node.stalls.rests[point] = answer.rests_until;
     node.is_at_point |= answer.stands > 0;
+    if (answer.stands > 0) note_suspension(thread);
     if (answer.watches) {
         node.stalls.rests.clear();
         for (Process& process : node.processes) end_rests(process, never);

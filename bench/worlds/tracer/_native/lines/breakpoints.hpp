@@ -1,0 +1,71 @@
+// One-shot breakpoints at the statements of the project's code. A loop therefore costs one hit per statement.
+// A hit takes no virtual time and does not count as a stop, so a run is the same with and without it.
+#pragma once
+#include "../stalls/goroutines.hpp"
+
+namespace tracer {
+
+inline Word task_of(Thread& thread, const user_regs_struct& registers) {
+    try {
+        return thread.process.is_go ? goroutine_of(thread, registers) : thread.id;
+    } catch (Refusal) {
+        return thread.id;
+    }
+}
+
+// Sets the breakpoints that are missing, with one write per page. After vfork, the memory is the parent's.
+inline void arm_lines(Process& process) {
+    constexpr Word page_size = 4096;
+    if (!line_recording.is_in_window || process.lender) return;
+    std::map<Word, std::string> pages;
+    for (Word address : std::exchange(process.lines.unarmed, {})) {
+        auto [entry, is_new] = pages.try_emplace(address / page_size * page_size, page_size, '\0');
+        auto& [start, bytes] = *entry;
+        if (is_new && pread(memory_of(process), bytes.data(), page_size, start) <= 0) return;  // It was killed.
+        process.lines.armed[address] = std::exchange(bytes[address - start], int3);
+    }
+    for (auto& [start, bytes] : pages) std::ignore = pwrite(memory_of(process), bytes.data(), page_size, start);
+}
+
+// Asks for the statements of the program and its libraries. A table is its number, followed by file offsets.
+inline void scan_lines(Process& process) {
+    for (const MappedCode& code : mapped_code(process)) {
+        std::string path = outer_path(isolation->virtual_path(code.path));
+        std::string table = ask_bench(std::string("lines.table") + '\0' + path);
+        if (table.empty()) continue;
+        process.lines.mappings[code.end] = {value_at<int32_t>(table, 0), code.origin};
+        for (size_t at = sizeof(int32_t); at < table.size(); at += sizeof(uint32_t)) {
+            Word address = code.origin + value_at<uint32_t>(table, at);
+            if (code.start <= address && address < code.end) process.lines.unarmed.push_back(address);
+        }
+    }
+    arm_lines(process);
+}
+
+// The thread has stopped for SIGTRAP. Says whether it hit a statement. A stall point at the same address traps next.
+inline bool on_line(Thread& thread) {
+    ProcessLines& lines = thread.process.lines;
+    if (lines.armed.empty()) return false;
+    user_regs_struct registers;
+    trace(PTRACE_GETREGS, thread.id, 0, &registers);
+    Word address = registers.rip -= sizeof int3;
+    auto hit = lines.armed.extract(address);
+    if (!hit) return false;
+    write_code(thread.process, address, hit.mapped());
+    set_registers(thread, registers);
+    Word task = task_of(thread, registers);
+    if (std::exchange(lines.last_task, task) != task) arm_lines(thread.process);
+    lines.unarmed.push_back(address);
+    const LineTableMapping& mapping = lines.mappings.upper_bound(address)->second;
+    line_recording.add(Mark::line, task, mapping.table, address - mapping.origin);
+    return true;
+}
+
+inline void note_suspension(Thread& thread) {
+    if (!line_recording.is_active) return;
+    user_regs_struct registers;
+    trace(PTRACE_GETREGS, thread.id, 0, &registers);
+    line_recording.add(Mark::suspend, task_of(thread, registers));
+}
+
+}  // namespace tracer

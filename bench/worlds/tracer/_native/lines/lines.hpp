@@ -1,0 +1,102 @@
+// Records the source lines that a server executes, and the reads, writes and waits between them.
+#pragma once
+#include "../calls/table.hpp"
+#include "breakpoints.hpp"
+#include "python.hpp"
+
+namespace tracer {
+
+inline void begin_line_slice(Node& node) {
+    static const std::string kind = "lines";
+    line_recording.is_active = node.stalls.is_server && wanted_kinds.count(kind);
+    if (!line_recording.is_active) return;
+    line_recording.is_in_window = !ask_bench("lines.begin").empty();
+    if (!std::exchange(node.was_in_line_window, line_recording.is_in_window))
+        for (Process& process : node.processes) arm_lines(process);
+}
+
+inline void end_line_slice() {
+    if (!line_recording.records.empty()) ask_bench(std::string("lines.end") + '\0' + line_recording.records);
+    line_recording = {};
+}
+
+// All threads of the node wait. A busy loop is paused thousands of times per second, which is too often to re-arm.
+inline void note_idle(Node& node) {
+    if (!line_recording.is_active) return;
+    line_recording.add(Mark::idle);
+    for (const Thread& thread : node.threads)
+        if (thread.polling.spins > free_spins) return;
+    for (Process& process : node.processes) arm_lines(process);
+}
+
+// The connection's end that the thread's call uses, or 0 for a datagram socket.
+inline std::optional<uint32_t> end_in_call(const Thread& thread) {
+    Channel channel(thread);
+    if (Endpoint* endpoint = endpoint_of(channel)) return endpoint->end;
+    return channel.option<int>(SO_TYPE) == SOCK_DGRAM ? std::optional<uint32_t>(0) : std::nullopt;
+}
+
+// The thread has stopped at a system call, and may be suspended before it is handled.
+inline void note_call_stop(Thread& thread) try {
+    if (line_recording.is_active) drain_python_lines(thread);
+} catch (Refusal) {
+}
+
+inline void note_call(Thread& thread) try {
+    static const std::set<Word> reads = {SYS_read, SYS_readv, SYS_recvfrom, SYS_recvmsg};
+    static const std::set<Word> writes = {SYS_write, SYS_writev, SYS_sendto, SYS_sendmsg};
+    static const std::set<Word> sleeps = {SYS_futex, SYS_nanosleep, SYS_clock_nanosleep};
+    static const std::set<Word> polls = {SYS_poll,        SYS_ppoll,  SYS_select, SYS_pselect6, SYS_epoll_wait,
+                                         SYS_epoll_pwait, SYS_accept, SYS_accept4};
+    Word call = thread.call();
+    Word task = thread.lines.task = task_of(thread, thread.registers);
+    if (polls.count(call)) {
+        line_recording.add(Mark::poll, task);
+    } else if (sleeps.count(call)) {
+        line_recording.add(Mark::sleep, task);
+    } else if (reads.count(call) && !(message_flags(thread) & MSG_PEEK)) {
+        thread.lines.reading_end = end_in_call(thread);
+        if (thread.lines.reading_end) line_recording.add(Mark::poll, task);
+    } else if (writes.count(call)) {
+        if (auto end = end_in_call(thread)) line_recording.add(Mark::send, task, *end);
+    }
+} catch (Refusal) {  // The call's handler refuses it too.
+}
+
+// Handles a call of a server whose lines are recorded.
+inline void handle_recorded_call(Thread& thread, const Call& call) {
+    Process& process = thread.process;
+    // The loader has mapped the program and its libraries, and none of their code has run.
+    bool is_start = thread.call() == SYS_arch_prctl && !std::exchange(process.lines.is_scanned, true);
+    note_call(thread);
+    size_t recorded = line_recording.records.size();
+    if (!serves_python_hook(thread)) call.handle(thread);
+    bool has_changed_file = line_recording.records.size() > recorded;
+    if (has_changed_file) arm_lines(process);
+    if (is_start) scan_lines(process);
+}
+
+inline size_t room_of_read(const Thread& thread) {
+    if (thread.call() != SYS_recvmsg) return size_of(buffers_of(thread));
+    auto message = load<msghdr>(thread, thread.argument(1));
+    return size_of(load_array<iovec>(thread, Word(message.msg_iov), message.msg_iovlen));
+}
+
+// The thread is about to run. If it is reading a socket, the number of bytes is certain by now.
+inline void note_read(Thread& thread) try {
+    std::optional<uint32_t> end = std::exchange(thread.lines.reading_end, std::nullopt);
+    if (!end) return;
+    user_regs_struct registers;
+    trace(PTRACE_GETREGS, thread.id, 0, &registers);
+    int64_t size = registers.rax;
+    if (thread.is_entering && registers.orig_rax != no_call)
+        size = std::min<size_t>(unread_bytes(Channel(thread).copy), room_of_read(thread));
+    else if (load_text(thread, registers.rip, 2) == "\x0f\x05")
+        return;  // It repeats the call.
+    if (size <= 0) return;
+    line_recording.add(Mark::read, thread.lines.task, *end, size);
+    arm_lines(thread.process);
+} catch (Refusal) {
+}
+
+}  // namespace tracer

@@ -1,0 +1,1 @@
+"""Records the source lines that external servers execute. Start at recorder.py."""

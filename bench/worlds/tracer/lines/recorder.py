@@ -1,0 +1,166 @@
+"""Tells the tracer where and when to record lines (_native/lines/), and converts its records to steps."""
+
+import os
+import struct
+from collections import Counter, deque
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from enum import IntEnum
+from io import BytesIO
+from pathlib import Path
+from typing import Final
+
+from splitbrain.reports.traffic.execution import Line, Step, StepKind, Windows
+from splitbrain.support.units import MILLISECOND
+
+from .tables import LineTable, LineTables
+
+MAX_CONTEXT_HITS: Final = 40_000
+MAX_RESTART_HITS: Final = 60_000
+MAX_KEY_HITS: Final = 200_000
+"""The breakpoint hits of a run, by type of window. Separate limits keep early events from crowding out key events."""
+RESTART_WINDOW_NS: Final = 200 * MILLISECOND
+
+_RECORD: Final = struct.Struct("<iiqQ")
+
+
+class _Mark(IntEnum):
+    LINE, PYTHON_LINES, READ, SEND, FILE, SUSPEND, POLL, SLEEP, IDLE = range(9)
+
+
+_PLAIN_STEPS: Final[dict[int, StepKind]] = {
+    _Mark.SUSPEND: "suspend",
+    _Mark.POLL: "poll",
+    _Mark.SLEEP: "sleep",
+    _Mark.IDLE: "idle",
+}
+
+
+@dataclass
+class LineRecording:
+    """The recording of one replay. Its history starts at the simulated time `origin`.
+
+    `steps` receives each server's steps. `check_time` is called before each slice, and may raise.
+    """
+
+    tables: LineTables
+    windows: Windows
+    origin: int
+    check_time: Callable[[], None]
+    steps: dict[str, list[Step]] = field(default_factory=dict)
+    hits_left: dict[str, int] = field(
+        default_factory=lambda: {"key": MAX_KEY_HITS, "restart": MAX_RESTART_HITS, "context": MAX_CONTEXT_HITS}
+    )
+
+    def recorder(self, server: str, locate: Callable[[Path], Path], connection_of: Callable[[int], int]) -> "Recorder":
+        return Recorder(self, server, locate, connection_of)
+
+
+class Recorder:
+    """Records one server. `locate` maps the paths that it sees to this machine's. Arguments are in simulated time."""
+
+    def __init__(
+        self, recording: LineRecording, server: str, locate: Callable[[Path], Path], connection_of: Callable[[int], int]
+    ) -> None:
+        self._recording = recording
+        self._server = server
+        self._locate = locate
+        self._connection_of = connection_of
+        self._steps = recording.steps[server] = []
+        self._tables: list[LineTable] = []
+        self._located: dict[str, str] = {}
+        self._bytes_read: Counter[int] = Counter()
+        self._file_times: deque[int] = deque()
+        self._slice_start = 0
+        self._restarted: int | None = None
+        self._window = ""
+        self._is_idle = True
+
+    def note_start(self, time: int) -> None:
+        self._is_idle = True
+        time -= self._recording.origin
+        self._steps.append(Step("start", time))
+        if self._recording.windows.restarts.has(self._server, time):
+            self._restarted = time
+
+    def note_file_call(self, time: int) -> None:
+        self._file_times.append(time - self._recording.origin)
+
+    def answer(self, question: str, details: bytes, time: int) -> bytes:
+        if question == "lines.table":
+            return self._table(os.fsdecode(details))
+        if question == "lines.hook":
+            return _python_hook()
+        if question == "lines.begin":
+            self._begin_slice(time - self._recording.origin)
+            return self._window.encode()
+        self._end_slice(details, time - self._recording.origin)
+        return b""
+
+    def _table(self, path: str) -> bytes:
+        table = self._recording.tables.of(self._local_path(path))
+        if not table.lines:
+            return b""
+        self._tables.append(table)
+        offsets = [*table.lines, *table.scheduler]
+        return struct.pack(f"<i{len(offsets)}I", len(self._tables) - 1, *offsets)
+
+    def _begin_slice(self, time: int) -> None:
+        """Windows open and close only while the server is idle, so that they do not cut a handler in two."""
+        self._recording.check_time()
+        self._slice_start = time
+        if self._is_idle:
+            self._window = next((each for each in self._windows_at(time) if self._recording.hits_left[each] > 0), "")
+        if not self._window and self._steps and self._steps[-1].kind != "gap":
+            self._steps.append(Step("gap", time))
+
+    def _windows_at(self, time: int) -> Iterator[str]:
+        if self._restarted is not None and time <= self._restarted + RESTART_WINDOW_NS:
+            yield "restart"
+        if self._recording.windows.key.has(self._server, time):
+            yield "key"
+        if self._recording.windows.context.has(self._server, time):
+            yield "context"
+
+    def _end_slice(self, records: bytes, time: int) -> None:
+        steps = list(self._parse(records, time))
+        self._is_idle = steps[-1].kind == "idle"
+        if self._window:
+            self._recording.hits_left[self._window] -= len(steps)
+            self._steps += (step for step in steps if step.lines or step.kind != "lines")
+
+    def _parse(self, records: bytes, slice_end: int) -> Iterator[Step]:
+        stream, time = BytesIO(records), self._slice_start
+        while stream.tell() < len(records):
+            mark, subject, value, task = _RECORD.unpack(stream.read(_RECORD.size))
+            if mark == _Mark.LINE:
+                table = self._tables[subject]
+                yield Step(table.scheduler.get(value, "lines"), time, task, table.lines.get(value, ()))
+            elif mark == _Mark.PYTHON_LINES:
+                yield Step("lines", time, task, list(self._python_lines(stream.read(value))))
+            elif mark == _Mark.READ:
+                offsets = range(self._bytes_read[subject], self._bytes_read[subject] + value)
+                self._bytes_read[subject] = offsets.stop
+                yield Step("read", time, task, connection=self._connection_of(subject), offsets=offsets)
+            elif mark == _Mark.SEND:  # Data leaves at the end of the slice.
+                yield Step("send", slice_end, task, connection=self._connection_of(subject))
+            elif mark == _Mark.FILE:
+                yield Step("file", self._file_times.popleft(), task)
+            else:
+                yield Step(_PLAIN_STEPS[mark], time, task)
+
+    def _python_lines(self, entries: bytes) -> Iterator[Line]:
+        for entry in os.fsdecode(entries).splitlines():
+            path, _, number = entry.rpartition(":")
+            if file := self._recording.tables.project.source(self._local_path(path)):
+                yield Line(file, int(number))
+
+    def _local_path(self, path: str) -> str:
+        if path not in self._located:
+            self._located[path] = str(self._locate(Path(path)))
+        return self._located[path]
+
+
+def _python_hook() -> bytes:
+    source = Path(__file__).with_name("python_hook.py").read_text()
+    return f"\nexec({source!r}, {{'__name__': 'splitbrain_hook'}})\n".encode()

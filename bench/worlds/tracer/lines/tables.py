@@ -1,0 +1,119 @@
+"""Maps the file offsets of a program to the project's source lines."""
+
+import os
+import re
+import struct
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from elftools.common.exceptions import DWARFError, ELFError
+
+from splitbrain.reports.traffic.execution import Line, SourceFile, StepKind
+
+from ..stalls import names
+from ..stalls.elf import Elf
+from ..stalls.go_table import GoTable, is_go
+from . import dwarf
+from .dwarf import Statement
+from .project import Project
+
+_GO_SCHEDULER: Final[dict[str, StepKind]] = {
+    "runtime.goexit1": "exit",
+    "runtime.gopark": "sleep",
+    "runtime.execute": "sleep",
+}
+"""Hits here also re-arm the breakpoints. Otherwise a goroutine that repeats another one's path would be invisible."""
+_NO_CODE: Final = re.compile(r"\s*(//.*)?")
+_UNREADABLE: Final = (OSError, ValueError, LookupError, NotImplementedError, ELFError, DWARFError, struct.error)
+_INT3: Final = b"\xcc"
+
+
+@dataclass(frozen=True)
+class LineTable:
+    """Optimized code has several `lines` at one offset. `problem` says why lines are missing, and what to do."""
+
+    lines: dict[int, list[Line]] = field(default_factory=dict)
+    scheduler: dict[int, StepKind] = field(default_factory=dict)
+    problem: str = ""
+
+
+class LineTables:
+    """Reads each program once. `check_time` is called often, and may raise."""
+
+    def __init__(self, project: Project, check_time: Callable[[], None]) -> None:
+        self.project = project
+        self.by_path: dict[str, LineTable] = {}
+        self._check_time = check_time
+
+    def of(self, path: str) -> LineTable:
+        """Return an empty table for system libraries, interpreters, and files that are not programs."""
+        path = os.path.realpath(path)
+        if path not in self.by_path:
+            try:
+                table = self._read(path) if _may_have_project_code(path) else LineTable()
+            except _UNREADABLE:
+                table = LineTable(problem=f"the debug information of {os.path.basename(path)} cannot be read")
+            self.by_path[path] = table
+        return self.by_path[path]
+
+    def _read(self, path: str) -> LineTable:
+        elf, name = Elf(Path(path)), os.path.basename(path)
+        go = GoTable(elf) if is_go(elf) else None
+
+        def is_wanted(file: str) -> bool:
+            return self.project.source(file, path) is not None
+
+        if ".debug_line" in elf.sections or ".zdebug_line" in elf.sections:
+            statements = dwarf.statements(path, is_wanted, self._check_time)
+        elif go is not None:
+            statements = _go_statements(go, is_wanted)
+        else:
+            return LineTable(problem=f"{name} has no debug information; build it with -g")
+
+        lines: defaultdict[int, list[Line]] = defaultdict(list)
+        for address, file, number in statements:
+            source = self.project.source(file, path)
+            if source is not None and elf.read(address, 1) not in (b"", _INT3):
+                lines[elf.offset_of(address)].append(Line(source, number))
+        if not lines:
+            return LineTable(problem=f"the source of {name} was not found; set SPLITBRAIN_SOURCE to its directory")
+        if changed := _changed_file({line for at_offset in lines.values() for line in at_offset}, path):
+            return LineTable(problem=f"{changed.path} has changed since {name} was built; rebuild it")
+        return LineTable(dict(lines), _scheduler_offsets(elf, go) if go else {})
+
+
+def _may_have_project_code(path: str) -> bool:
+    name = os.path.basename(path)
+    if names.INTERPRETER.match(name) or names.SYSTEM_LIBRARY.match(name) or names.RUNTIME.match(name):
+        return False
+    is_installed = re.search(r"^/(usr/)?(s?bin|lib\w*)/|/lib(64)?/python|-packages/|^/(proc|sys|dev)/", path)
+    if is_installed or not os.path.isfile(path):
+        return False
+    with open(path, "rb") as file:
+        return file.read(4) == b"\x7fELF"
+
+
+def _go_statements(go: GoTable, is_wanted: Callable[[str], bool]) -> Iterator[Statement]:
+    """For stripped programs. Unlike DWARF, this table also lists instructions that the compiler has moved."""
+    for function in go.functions:
+        if not names.GO_LIBRARY.match(function.name) and is_wanted(go.file_of(function)):
+            yield from (Statement(*start) for start in go.line_starts(function))
+
+
+def _changed_file(lines: set[Line], program: str) -> SourceFile | None:
+    """Find a file that is newer than the program, or that has no code at a line where the program has a statement."""
+    built = os.path.getmtime(program)
+    changed = set()
+    for file, number in lines:
+        if file.modified > built or number > len(file.lines) or _NO_CODE.fullmatch(file.lines[number - 1]):
+            changed.add(file)
+    return min(changed, key=lambda file: file.path, default=None)
+
+
+def _scheduler_offsets(elf: Elf, go: GoTable) -> dict[int, StepKind]:
+    by_size = sorted(go.functions, key=lambda function: function.end - function.start)
+    starts = {function.name: function.start for function in by_size}  # Some have a small wrapper of the same name.
+    return {elf.offset_of(starts[name]): kind for name, kind in _GO_SCHEDULER.items() if name in starts}
