@@ -40,6 +40,7 @@ nav:
       - Troubleshooting: how-to/troubleshooting.md
   - Plug in a system:
       - Key-value stores: how-to/own-store.md
+      - Client libraries: how-to/client-library.md
       - Other servers: how-to/own-server.md
       - Asyncio services: how-to/own-service.md
       - Applications: how-to/applications.md
