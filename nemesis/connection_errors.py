@@ -18,7 +18,7 @@ from .selection import allowed, is_swarm
 
 REJECTING_SHARE: Final = 1 / 2
 """The share of partitions that reject. The others are still needed, because only they deliver requests late."""
-RESET_SHARE: Final = 1 / 3
+RESET_SHARE: Final = 1 / 2
 """The share of runs with the default faults that also get `packets.reset`."""
 
 

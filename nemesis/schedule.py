@@ -246,6 +246,8 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
     root = random.getrandbits(64)
     sources = {name: Random(f"{root} {name}") for name in further}
     late = sources.pop("late-answers", None)
+    if swarm and classic and run.version >= 7 and run.model.foreign and run.model.failover == 0:
+        late = None  # It would spend the whole schedule waiting for a new leader.
     if swarm and classic:
         sources = {name: source for name, source in sources.items() if source.random() < SHARES.get(name, FURTHER)}
         if "leaders" in sources and sources["leaders"].random() < ALONE:
