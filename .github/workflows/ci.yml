@@ -17,6 +17,7 @@ jobs:
           - {python: "3.11", step: docs}
           - {python: "3.11", step: servers}
           - {python: "3.11", step: containers}
+          - {python: "3.11", step: confined}
           - {python: "3.11", step: glibc}
           - {python: "3.11", step: packages}
           - {python: "3.14", step: packages}
@@ -37,7 +38,7 @@ jobs:
       fail-fast: false
       matrix:
         python: ["3.11"]
-        step: [sweeps, servers, containers, file_systems, conda, url, lowest]
+        step: [sweeps, servers, containers, file_systems, conda, url, lowest, confined, wine]
         include:
           - {python: "3.14", step: url}
     steps:
@@ -46,10 +47,20 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - uses: mamba-org/setup-micromamba@v3
-        if: contains(fromJSON('["servers", "containers", "conda", "lowest"]'), matrix.step)
+        if: contains(fromJSON('["servers", "containers", "conda", "lowest", "wine"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/long ${{ matrix.step }}
+  stock_ubuntu: # without the sysctl setting, so AppArmor refuses namespaces
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: pip install .
+      - run: splitbrain new demo --kind store && cd demo && splitbrain run kvstore.py --operations 50 --seed 1
   services:
     runs-on: ubuntu-24.04
     timeout-minutes: 15

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.worlds.processes.networks.proxy_probe import proxy_obstacle
 from splitbrain.bench.worlds.processes.shims.interceptor import Interceptor
 from splitbrain.bench.worlds.processes.shims.power import Outage, written_through
 
@@ -54,6 +55,7 @@ def test_a_file_that_needs_no_sync_is_noticed(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("timeout", [None, 30])
+@pytest.mark.skipif(bool(proxy_obstacle()), reason=proxy_obstacle())
 def test_a_connection_goes_to_the_proxy(tmp_path: Path, timeout: int | None) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_server(("127.0.0.1", 0)) as proxy:
         routes = {server.getsockname(): proxy.getsockname()}
