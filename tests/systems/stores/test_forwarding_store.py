@@ -53,26 +53,24 @@ def importable(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def run_store(name: str, directory: Path | None = None, **options: Any) -> RunResult:
-    usual = {"seed": 1, "clients": 2, "keys": 1, "time": "2s", "rate": 20, "faults": "none"}
+    usual = {"seed": 1, "clients": 2, "keys": 8, "time": "2s", "rate": 30, "faults": "none"}
     return run(f"{Path(__file__).stem}:{name}", directory, **usual | options)
 
 
-def partitions(*, reject: bool) -> list[Fault]:
-    return [
-        Fault(family="partition", shape="isolate", on="tail1", at=at, lasts="500ms", reject=reject)
-        for at in ("300ms", "1400ms")
-    ]
+def partition(*, reject: bool) -> list[Fault]:
+    return [Fault(family="partition", shape="isolate", on="tail1", at="1500ms", lasts="500ms", reject=reject)]
 
 
 def test_only_a_rejecting_partition_reveals_an_ignored_error() -> None:
-    assert run_store("ignores_errors", schedule=partitions(reject=False)).grade == "valid"
-    first, second = (run_store("ignores_errors", schedule=partitions(reject=True)) for _ in range(2))
+    assert run_store("ignores_errors", schedule=partition(reject=False)).grade == "valid"
+    first, second = (run_store("ignores_errors", schedule=partition(reject=True)) for _ in range(2))
     assert first.grade == "invalid"
     assert first.record.event_log == second.record.event_log != ""
 
 
 def test_a_correct_store_passes_and_its_clients_survive_errors(tmp_path: Path) -> None:
-    result = run_store("correct", tmp_path / "run", schedule=partitions(reject=True))
+    resets = Fault(family="packets.reset", at="0s", lasts="1s", rate=0.05)
+    result = run_store("correct", tmp_path / "run", schedule=[resets, *partition(reject=True)])
     assert result.grade == "valid"
     assert any(op.outcome == "info" for op in result.history.operations)
     (log,) = tmp_path.rglob("adapter.log")
