@@ -60,7 +60,8 @@ def is_known(symptom: Symptom, name: str, systems: Iterable[str], patterns: Sequ
     former_names += [legacy.name_of_run(symptom.formerly)] if symptom.formerly else []
     if symptom.origin.finder in INCONCLUSIVE:
         former_names += [legacy.name_of(each, ()) for each in former_causes(symptom.cause)]
-    causes = (name, group_name(name), *former_names, *_missed_write_names(symptom, name), *symptom.wordings)
+    aliases = (*_missed_write_names(symptom, name), *_in_other_workload(symptom.cause))
+    causes = (name, group_name(name), *former_names, *aliases, *symptom.wordings)
     names = (*causes, *(f"{system}: {cause}" for system in systems for cause in causes))
     return any(each == pattern or fnmatchcase(each, pattern) for each in names for pattern in patterns)
 
@@ -71,3 +72,10 @@ def _missed_write_names(symptom: Symptom, name: str) -> list[str]:
     anomalies = {STALE: MAYBE_STALE, UNDECIDED: (*MAYBE_STALE, LOST), LOST: (LOST,)}.get(name, ())
     causes = [f"{symptom.origin.finder}: {anomaly}, of {f}" for anomaly in anomalies for f in operations]
     return [*anomalies, *causes, *map(legacy.title, causes)]
+
+
+def _in_other_workload(cause: str) -> list[str]:
+    """A search mixes the `register` and `kv` workloads, whose reads have different names. A pattern covers both."""
+    anomaly, separator, operation = cause.rpartition(", of ")
+    other = {"read": "get", "get": "read"}.get(operation)
+    return [f"{anomaly}{separator}{other}"] if other else []

@@ -7,7 +7,9 @@ from msgspec.structs import replace
 
 from splitbrain import Outline, Plan, Scene, Test, run
 from splitbrain.bench.aiming.walks import walking
-from splitbrain.bench.campaign.running.job import Job, without_result
+from splitbrain.bench.campaign.counting.causes import causes_of
+from splitbrain.bench.campaign.counting.tally import Tally
+from splitbrain.bench.campaign.running.job import Job, carry_out, without_result
 from splitbrain.bench.campaign.running.plan import CampaignPlan
 from splitbrain.bench.campaign.running.search_jobs import SearchJobs
 from splitbrain.bench.cli.main import run as command
@@ -21,9 +23,9 @@ QUORUM_LOSS = Scene(writes=1, packets=2, leaves="follower", loses_quorum=True)
 VARIATIONS = {"splits", "loses_quorum", "interrupts_writes", "message_faults"}
 
 
-def churn(*scenes, servers=5, seed=1, **options):
-    plan = Plan([], Outline("30s"), walk=scenes)
-    return run(Test("paxos", plan=plan, servers=servers, clients=6, keys=4, seed=seed, **options))
+def churn(*scenes, system="paxos", servers=5, seed=1, **options):
+    plan = Plan([], Outline("30s"), walk=[replace(each, group="server") for each in scenes])
+    return run(Test(system, plan=plan, servers=servers, clients=6, keys=4, seed=seed, **options))
 
 
 def effects(result, family):
@@ -48,6 +50,12 @@ def test_a_split_leaves_a_majority_connected(servers, sizes):
 def test_a_loss_of_quorum_leaves_only_the_leader_running():
     (kill,) = effects(churn(COMMIT, COMMIT, QUORUM_LOSS), "kill")
     assert len(kill.targets) == 4
+
+
+@pytest.mark.parametrize("servers", [3, 5])
+def test_a_loss_of_quorum_stays_within_the_fault_model_of_a_store_without_disks(servers):
+    result = churn(*[COMMIT, COMMIT, QUORUM_LOSS] * 3, system="primary_backup", servers=servers)
+    assert 0 < max(len(each.targets) for each in effects(result, "kill")) <= servers // 2
 
 
 def test_a_kill_falls_between_two_writes():
@@ -110,9 +118,32 @@ def test_other_searches_keep_their_workload(system, fields, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("options", "uses_kv"), [([], True), (["--workload", "register"], False)])
-def test_naming_the_default_workload_keeps_it(options, uses_kv, tmp_path):
+@pytest.mark.parametrize(
+    ("arguments", "uses_kv"), [(["paxos"], True), (["paxos", "--workload", "register"], False), (["named.toml"], False)]
+)
+def test_naming_the_default_workload_keeps_it(arguments, uses_kv, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "named.toml").write_text('system = "paxos"\nworkload = "register"\n')
     size = ["--seeds", "24", "--operations", "20", "--faults", "none", "-j1"]
-    assert command(["campaign", "paxos", *size, *options, "--runs-dir", str(tmp_path)]) == 0
+    assert command(["campaign", *arguments, *size]) == 0
     lines = next(tmp_path.rglob("results.jsonl")).read_text().splitlines()
     assert any(json.loads(line)["workload"] == "kv" for line in lines) == uses_kv
+
+
+@pytest.mark.slow
+def test_an_anomaly_has_one_group_and_one_known_pattern_in_both_workloads():
+    def stale_read(workload):
+        tests = (
+            Test("primary_backup", bug="reads-alone", workload=workload, seed=seed, goal="linearizable")
+            for seed in range(200)
+        )
+        rows = (carry_out(Job(test=test)) for test in tests)
+        return next(row for row in rows if row.name == "stale read" and row.failed_operation in ("read", "get"))
+
+    rows = [stale_read("register"), stale_read("kv")]
+    for pattern in ("stale read", rows[0].cause, rows[1].cause):
+        tally = Tally(keep=1, known=[pattern])
+        for row in rows:
+            tally.add(row)
+        assert all(group.known for group in tally.groups.values())
+        assert len([*causes_of(tally, lambda _: None)]) == 1
