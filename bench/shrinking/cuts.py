@@ -226,9 +226,7 @@ def cores_with_specific_messages(clues: Clues) -> Iterator[Test]:
     for core in (evidence, evidence | concurrent):
         if 0 < len(core) < len(test.requests):
             kept = [each for place, each in operations.items() if place in core]
-            proposal = with_specific_messages(clues, _with_only(clues, test, core), kept)
-            if proposal is not None:
-                yield proposal
+            yield from with_specific_messages(clues, _with_only(clues, test, core), kept)
 
 
 def fewer_requests_of_check(clues: Clues) -> Proposals:

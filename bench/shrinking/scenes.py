@@ -5,13 +5,15 @@ Scenes do not, because they wait for packets and name servers by their part. So 
 first, and the shrinker begins with a small run.
 """
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
 
 from splitbrain.nemesis.aiming import tuning
-from splitbrain.nemesis.scene import Scene
+from splitbrain.nemesis.scene import MessageFault, Scene
 from splitbrain.reports.failure import failure_of
 
 from ..definition.test import Test
@@ -41,9 +43,20 @@ def shorter_walks(result: RunResult) -> Iterator[Test]:
     )
 
 
+def tails_before_damage(result: RunResult, fails: Callable[[Test], bool]) -> list[Test]:
+    """Bisect for the fewest first scenes that fail, and return tests with only the last few of them.
+
+    A prefix repeats the run exactly, and its final reads show damage that clients noticed only much later.
+    """
+    walk = result.plan.walk
+    lengths = range(scenes_played(result))
+    shortest = bisect_left(lengths, True, lo=1, key=lambda length: fails(_with_scenes(result, walk[:length])))
+    return [_with_scenes(result, _startable(walk[:shortest][-length:])) for length in tuning.BLAMED_TAILS]
+
+
 def walk_tails(result: RunResult) -> Iterator[Test]:
     """Tests with only the last scenes before the failure, the shortest first."""
-    return (_with_scenes(result, tail) for tail in _tails(result))
+    return (_with_scenes(result, tail) for tail in _tails(result) if len(tail) <= SHORT_WALK)
 
 
 def walk_windows(result: RunResult) -> Iterator[Test]:
@@ -82,9 +95,14 @@ def plainer_scenes(result: RunResult) -> Proposals:
             scenes = plainer
 
 
+def _without_message_fault(name: MessageFault, scene: Scene) -> Scene:
+    return replace(scene, message_faults=tuple(each for each in scene.message_faults if each != name))
+
+
 _SIMPLIFICATIONS: Final[tuple[Callable[[Scene], Scene], ...]] = (
     lambda scene: replace(scene, rule="none", reply_class=0),
     lambda scene: replace(scene, message_faults=()),
+    *(partial(_without_message_fault, name) for name in tuning.MESSAGE_FAULTS),
     lambda scene: replace(scene, interrupts_writes=False),
     lambda scene: replace(scene, loses_quorum=False),
     lambda scene: replace(scene, splits=False),
@@ -142,4 +160,7 @@ def _with_writes(scene: Scene, most: int) -> Scene:
 
 def _startable(scenes: Scenes) -> Scenes:
     """A scene that is cut short needs one before it, in which the leader leaves."""
-    return scenes if scenes[0].writes else (Scene(writes=1, group=scenes[0].group), *scenes)
+    first = scenes[0]
+    return (
+        scenes if first.writes else (Scene(writes=1, group=first.group, message_faults=first.message_faults), *scenes)
+    )

@@ -16,7 +16,16 @@ from .clues import Clues, clues_of, has_evidence
 from .excerpts import early_excerpt, last_scene, late_excerpt, requests_at_once, requests_before_fault
 from .recorded import chosen
 from .rejections import without_rejections
-from .scenes import fewer_walk_scenes, light_tails, plainer_scenes, shorter_walks, walk_tails, walk_windows
+from .scenes import (
+    SHORT_WALK,
+    fewer_walk_scenes,
+    light_tails,
+    plainer_scenes,
+    shorter_walks,
+    tails_before_damage,
+    walk_tails,
+    walk_windows,
+)
 from .steps import FINE, SMALL, Proposals, Reduction
 from .stretches import beginnings_with_end, with_short_waits
 from .trials import Trials
@@ -30,8 +39,8 @@ SEEDS_OF_RACE: Final = 100
 """The number of seeds for a test of a few requests that needs one order of its messages."""
 POLISH: Final = 15
 """The steps that only make a test easier to read may cost as much as so many repeats of the failed run."""
-WALK, REROLL, RESTART = 30, 15, 15
-"""The budgets of three passes, in reruns of the failed run."""
+WALK, SIMPLER_WALK, REROLL, RESTART = 30, 15, 15, 15
+"""The budgets of these passes, in reruns of the failed run."""
 FEW_REQUESTS: Final = 8
 """A test of this size is not worth further passes."""
 
@@ -85,13 +94,27 @@ def _smaller_walk(trials: Trials, seeds: int) -> None:
     """Where attempts are cheap, a walk is reduced by its scenes with several seeds, on a budget of its own."""
     if not trials.smallest.plan.walk:
         return
-    with trials.separate_budget():
-        for count in (0, min(FEW_SEEDS, seeds), seeds):
+    few = min(FEW_SEEDS, seeds)
+    with trials.separate_budget(WALK):
+        is_short = len(trials.smallest.plan.walk) <= SHORT_WALK
+        if not is_short and not trials.first(walk_tails(trials.smallest), 1):
+            _excerpt_of_walk(trials, seeds)
+        for count in (0, few, seeds):
             trials.first(walk_tails(trials.smallest), count)
-            trials.first(walk_windows(trials.smallest), count)
+    with trials.separate_budget(SIMPLER_WALK):
         for step in (plainer_scenes, fewer_walk_scenes):
             if trials.smallest.plan.walk:  # `Trials.first` may have turned it into fixed requests.
-                trials.take(partial(step, trials.smallest), min(FEW_SEEDS, seeds))
+                trials.take(partial(step, trials.smallest), few)
+
+
+def _excerpt_of_walk(trials: Trials, seeds: int) -> None:
+    """Find a few consecutive scenes of a long walk that fail alone."""
+    suspects = tails_before_damage(trials.smallest, trials.has_related_failure)
+    for count in (0, min(FEW_SEEDS, seeds), seeds):
+        if trials.first(suspects, count):
+            return
+        if trials.first(walk_windows(trials.smallest), count // FEW_SEEDS):
+            return
 
 
 def _specific_messages(trials: Trials) -> None:
@@ -100,7 +123,7 @@ def _specific_messages(trials: Trials) -> None:
         return
     cores = list(cuts.cores_with_specific_messages(clues_of(trials.smallest)))
     with trials.separate_budget(REROLL):
-        if trials.first(cores, FEW_SEEDS) or trials.first(cores, SEEDS_OF_RACE):
+        if any(trials.first(cores, seeds) for seeds in (0, FEW_SEEDS, MANY_SEEDS, SEEDS_OF_RACE)):
             _cuts(cuts.fewer_faults)(trials)
 
 

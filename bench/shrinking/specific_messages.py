@@ -3,13 +3,12 @@
 Whether a message is lost depends on how many were sent on its link before it. Removing an unrelated request therefore
 changes which messages are lost, and the failure disappears. A fault that names the link, class and time stays in place:
 
-    messages.loss on all, rate 0.2, for 1 s   →   messages.loss on c0 > s2,s3, type Put, rate 1, for 16 ms
+    messages.loss on all, rate 0.2, for 1 s   →   messages.loss on c0 > s2,s3, type Put, rate 1, for 20 ms
 """
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import count
-from statistics import median_low
 from typing import Final
 
 from msgspec.structs import replace
@@ -17,22 +16,35 @@ from msgspec.structs import replace
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Fault
-from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test
+from ..worlds.nodes.links import NetworkProfile
 from .clues import Clues
 from .steps import whole
 
 FAMILIES: Final = ("messages.loss", "messages.delay", "messages.duplicate")
+MARGIN_NS: Final = 2 * NetworkProfile.slowest
+"""Without the other requests, a message may be sent about one round trip earlier or later."""
+MOST_OPERATIONS: Final = 8
+"""The number of operations whose messages are also tried alone."""
 MOST_FAULTS: Final = 64
 """A test with more specific faults would be harder to read and to shrink than the original."""
 
 
-def with_specific_messages(clues: Clues, test: Test, operations: Sequence[Operation]) -> Test | None:
+def with_specific_messages(clues: Clues, test: Test, operations: Sequence[Operation]) -> Iterator[Test]:
     """Limit the test's random message faults to the messages that they hit during these operations of the run.
 
-    Returns None if there are no such messages, or too many.
+    Each retry adds to the timing that must recur. So after the test with all those messages come tests with the
+    messages of only one operation.
     """
+    for chosen in (operations, *([each] for each in operations[-MOST_OPERATIONS:])):
+        proposal = _limited_to(chosen, clues, test)
+        if proposal is not None:
+            yield proposal
+
+
+def _limited_to(operations: Sequence[Operation], clues: Clues, test: Test) -> Test | None:
+    """None if the faults hit no message of these operations, or too many."""
     random_faults = [each for each in test.schedule if each.family in FAMILIES and 0 < each.rate < 1]
     messages = [each for each in clues.run.timing.affected_messages if _may_belong_to(each, operations, clues)]
     specific = [each for fault in random_faults for each in _specific_faults(fault, messages, clues)]
@@ -57,14 +69,9 @@ def _specific_faults(fault: Fault, messages: Sequence[AffectedMessage], clues: C
     for each in messages:
         if each.unit == fault.unit:
             receivers[each.sent, each.src, each.type].add(each.dst)
-    margin = _typical_duration(clues)  # Without the other requests, a message is sent slightly earlier or later.
     for (sent, src, message_class), names in sorted(receivers.items()):
-        start = max(0, sent - clues.run.record.started_at - margin)
+        start = max(0, sent - clues.run.record.started_at - MARGIN_NS)
         links = f"{src} > {','.join(sorted(names))}"
-        yield replace(fault, on=links, shape="", type=message_class, rate=1.0, at=start, lasts=2 * margin, until=None)
-
-
-def _typical_duration(clues: Clues) -> int:
-    successes = (each for each in clues.run.history.operations if each.outcome == "ok")
-    durations = [(each.completed or 0) - each.invoked for each in successes]
-    return max(MILLISECOND, median_low(durations or [0]))
+        yield replace(
+            fault, on=links, shape="", type=message_class, rate=1.0, at=start, lasts=2 * MARGIN_NS, until=None
+        )

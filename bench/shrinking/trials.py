@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.reports.failure import anomaly_of
+from splitbrain.reports.failure import anomaly_of, failure_of
 
 from ..allowance import OutOfTime
 from ..definition.test import Test, run_id
@@ -92,6 +92,13 @@ class Trials:
                 if fails or any(self._fails(each, ()) for each in with_later_value(self.failed, self._latest)):
                     return True
         return False
+
+    def has_related_failure(self, test: Test) -> bool:
+        """Whether the test shows the bug, perhaps as another anomaly. Only the same failure becomes the result."""
+        if self._fails(test, ()):
+            return True
+        failure, latest = failure_of(self.failed), self._latest
+        return failure is not None and latest is not None and failure.is_related(failure_of(latest), in_race=True)
 
     def take(self, begin: Callable[[], Proposals], seeds: int = 0) -> None:
         """Try the proposals of one step, each with the seed that failed last and so many others."""

@@ -1,10 +1,8 @@
 """Shrinking failures that depend on timing, and are therefore lost by most changes to a test."""
 
-import shutil
 from collections.abc import Callable
 from dataclasses import replace as changed
 from itertools import islice, pairwise
-from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import patch
 
@@ -16,11 +14,18 @@ from splitbrain import Fault, Outline, Plan, Request, RunResult, Scene, Test, ru
 from splitbrain.bench.investigation import Investigation
 from splitbrain.bench.shrinking.checkpoint import Checkpoint
 from splitbrain.bench.shrinking.clues import clues_of, suspects
-from splitbrain.bench.shrinking.cuts import PATIENCE, fewer_requests, fewer_requests_until_stuck, rerolled_cores
+from splitbrain.bench.shrinking.cuts import (
+    PATIENCE,
+    cores_with_specific_messages,
+    fewer_requests,
+    fewer_requests_until_stuck,
+    rerolled_cores,
+)
 from splitbrain.bench.shrinking.recorded import chosen
-from splitbrain.bench.shrinking.scenes import SHORT_WALK, walk_windows
+from splitbrain.bench.shrinking.scenes import SHORT_WALK, tails_before_damage, walk_windows
 from splitbrain.bench.shrinking.schedule import schedule
 from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.shrinking.steps import fewer_clients
 from splitbrain.bench.shrinking.stretches import with_pause
 from splitbrain.bench.shrinking.trials import Trials
 from splitbrain.bench.shrinking.workers import Workers
@@ -100,16 +105,48 @@ def test_a_pause_delays_later_events_and_extends_active_faults() -> None:
 
 
 @pytest.mark.slow
-def test_a_quorum_read_without_write_back_shrinks_to_a_few_operations(
-    real_data: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The failure needs two lost messages and two particular read quorums. Delta debugging stops at 54 operations."""
-    source = real_data.parent / "trials/first-hour/quorum.py"
-    if not source.exists():
-        pytest.skip(f"{source} does not exist")
-    shutil.copy(source, tmp_path)
-    monkeypatch.chdir(tmp_path)
-    assert len(shrink(run("quorum.py", seed=44, planner=5)).result.history) <= 8
+def test_a_quorum_race_under_random_loss_shrinks_to_a_few_operations() -> None:
+    """A read without write-back fails only with two lost messages and two particular read quorums."""
+    loss = Fault(family="messages.loss", at=0, lasts="20s", rate=0.15)
+    results = (run("quorum_register:system", schedule=[loss], keys=1, seed=seed) for seed in range(500))
+    failures = list(islice((each for each in results if each.found_by), 3))
+    assert len(failures) == 3
+    for failure in failures:
+        assert len(shrink(failure).result.history) <= 6
+
+
+def test_specific_faults_lose_the_same_messages_without_the_other_requests() -> None:
+    def lost_since(time: int, result: RunResult) -> set[tuple[str, str]]:
+        return {(each.src, each.dst) for each in result.timing.affected_messages if each.sent >= time}
+
+    requests = [Request("read", "x", thread=0, at=2 * number * SECOND) for number in range(6)]
+    loss = Fault(family="messages.loss", type="Get", at=0, lasts="12s", rate=0.5)
+    results = (
+        run("quorum_register:system", requests=requests, schedule=[loss], time="12s", seed=seed) for seed in range(50)
+    )
+    original = next(each for each in results if len(lost_since(requests[-1].at, each)) == 1)
+    clues = changed(clues_of(original), evidence=original.history.operations[-1:])
+    core = next(cores_with_specific_messages(clues))
+    assert len(core.requests) == 1
+    for seed in range(5):
+        assert lost_since(0, run(replace(core, seed=seed))) == lost_since(requests[-1].at, original)
+
+
+def test_a_fault_follows_its_client_when_clients_are_renumbered() -> None:
+    loss = Fault(family="messages.loss", on="c3 > s1,s2", at=0, lasts="1s", rate=1)
+    test = Test("raft", requests=[Request("read", "x", thread=3)], schedule=[loss])
+    assert next(fewer_clients(test)).schedule[0].on == "c0 > s1,s2"
+
+
+@pytest.mark.slow
+def test_bisection_finds_the_step_that_did_the_damage() -> None:
+    scenes = [Scene(writes=1, ends_at="response", reply_class=number) for number in range(14)]
+    trials = trials_of(
+        Test("raft", plan=Plan([], Outline("30s"), walk=scenes)), lambda test: scenes[4] in test.plan.walk
+    )
+    shortest, *_ = tails_before_damage(trials.failed, trials.has_related_failure)
+    assert shortest.plan.walk == tuple(scenes[3:5])
+    assert trials.smallest.plan.walk == tuple(scenes[:5])
 
 
 def test_rerolls_let_a_fault_hit_different_moments_of_a_request() -> None:
