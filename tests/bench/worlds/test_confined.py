@@ -40,6 +40,7 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_run_from_a_container_replays_with_either_isolation() -> None:
     code, output = splitbrain(f"{STORE} --faults partition,kill,power", "docker")
     assert (code, output.count("note: simulating without Linux namespaces")) == (0, 1), output
+    assert "Reproduce" not in output  # No rerun has shown it yet.
     assert read_recorded(Path("runs/latest")).provenance.host["isolation"] == "translation"
     assert "Same as recorded" in splitbrain("replay")[1]
     assert "Same as recorded" in splitbrain("replay", SPLITBRAIN_ISOLATION="namespaces")[1]
