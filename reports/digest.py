@@ -117,11 +117,12 @@ def _without_message(row: TableRow, violation: Violation) -> TableRow:
 
 
 def _unlisted_finding(record: RunRecord, violation: Violation, rows: Sequence[TableRow]) -> Iterator[Line]:
-    """Yield the first broken invariant that neither the verdict nor the table shows."""
+    """Yield the first broken invariant besides that of the verdict, unless the table shows it."""
     for finding, line in zip(record.findings, finding_lines(record), strict=True):
         is_listed = any(row.kind == "violation" and row.time == finding.time and not row.is_failure for row in rows)
-        if finding.monitor != violation.found_by and not is_listed:
-            yield line
+        if finding.monitor != violation.found_by:
+            if not is_listed:
+                yield line
             return
 
 

@@ -163,16 +163,27 @@ class Inquiry:
 
 
 def _windows(focus: Focus, span: float) -> list[tuple[float, float]]:
-    """One window around the start of the failure and one up to its end, or one for both if they overlap.
+    """One window around the start of the failure and one up to its end. A stall has a third after the last success.
 
     `span` is the time that the run takes for the number of events that may be watched.
     """
     if focus.stalled_since is None:
         start = min((operation.invoked for operation in focus.operations), default=focus.time)
-        early, late = (start - span / 2, start + span / 2), (focus.time - span, focus.time + min(AFTER, span / 8))
+        windows = [(start - span / 2, start + span / 2), (focus.time - span, focus.time + min(AFTER, span / 8))]
     elif span >= focus.time:
         return [(0, inf)]
     else:
         reach = min(SECOND, span / 8)
-        early, late = (focus.stalled_since - span / 2, focus.stalled_since + reach), (focus.time - reach, inf)
-    return [early, late] if early[1] < late[0] else [(min(early[0], late[0]), late[1])]
+        windows = [
+            (focus.last_success, focus.last_success + span / 2),
+            (focus.stalled_since - span / 2, focus.stalled_since + reach),
+            (focus.time - reach, inf),
+        ]
+    last_end = windows[-1][1]
+    merged: list[tuple[float, float]] = []
+    for first, last in sorted(windows):
+        if merged and first <= merged[-1][1]:
+            merged[-1] = merged[-1][0], min(max(merged[-1][1], last), last_end)
+        else:
+            merged.append((first, last))
+    return merged

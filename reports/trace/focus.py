@@ -37,6 +37,8 @@ class Focus:
     keys: tuple[str, ...] = ()
     source: Crash | Finding | None = None
     stalled_since: int | None = None
+    last_success: int = 0
+    """In a stall, when an operation on the same key last succeeded. The system may have been stuck since then."""
     blocking_faults: frozenset[int] = frozenset()
     """The units of the faults that have had an effect, and can drop or hold a message."""
 
@@ -62,7 +64,15 @@ def _of_failure(run: JudgedRun) -> Focus:
         return Focus(time=record.ended_at, culprit=waiting, keys=_keys(waiting), source=source, stalled_since=since)
     if failure.kind == "liveness":
         waiting = next((each for each in operations if each.invoked >= failure.time and each.outcome != "ok"), None)
-        return Focus(time=record.ended_at, culprit=waiting, keys=_keys(waiting), stalled_since=failure.time)
+        on_key = (each for each in operations if waiting is None or each.key == waiting.key)
+        successes = (each.invoked for each in on_key if each.outcome == "ok" and each.invoked < failure.time)
+        return Focus(
+            time=record.ended_at,
+            culprit=waiting,
+            keys=_keys(waiting),
+            stalled_since=failure.time,
+            last_success=max(successes, default=0),
+        )
     if failure.evidence is None:
         return Focus(time=failure.time, source=source)
 

@@ -48,7 +48,8 @@ class _Selection:
         self._groups = {node.name: node.group for node in index.trace.nodes if node.kind == "server"}
         self._keys: dict[int, Key] = {}
         self._failure = self._failure_event()
-        ends = (index.completions.get(operation.index) for operation in focus.operations)
+        counterexample = filter(None, (focus.culprit, *focus.conflicting, *focus.others))
+        ends = (index.completions.get(operation.index) for operation in counterexample)
         last = max(event.id for event in (self._failure, *ends) if event is not None)
         self._last = last if focus.stalled_since is None else self._failure.id
         self._events = [event for event in index.trace.events if event.id <= self._last]

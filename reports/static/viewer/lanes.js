@@ -62,10 +62,11 @@ export class Lanes {
         const name = isExpanded ? this.#shortName(nodes[0], group) : `×${nodes.length}`;
         return element("b", { title: nodes.join(", ") }, name);
       });
+      const hasHeading = lanes.length > 1 || !isExpanded || lanes[0].nodes[0].startsWith(group);
       return element(
         "div.lane-group",
         { style: `width:${lanes.length * this.#spacing}px` },
-        (lanes.length > 1 || !isExpanded) && element("button", { click, title, "aria-expanded": isExpanded }, group),
+        hasHeading && element("button", { click, title, "aria-expanded": isExpanded }, group),
         element("div", {}, names),
       );
     });
