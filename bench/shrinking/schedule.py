@@ -16,6 +16,7 @@ from .clues import Clues, clues_of, has_evidence
 from .excerpts import early_excerpt, last_scene, late_excerpt, requests_at_once, requests_before_fault
 from .recorded import chosen
 from .rejections import without_rejections
+from .resets import with_frequent_resets
 from .scenes import (
     SHORT_WALK,
     fewer_walk_scenes,
@@ -164,7 +165,9 @@ def _first_attempts(clues: Clues) -> Iterator[tuple[Sequence[Test], int]]:
         whole = cuts.until_first_symptom(clues, wholes[0])
         early, lates = list(early_excerpt(clues, whole)), list(late_excerpt(clues, whole))
         from_start = (*early, whole)[0]
-        yield list(cuts.guesses(changed(clues, run=changed(clues.run, test=whole)))), 0
+        guesses = list(cuts.guesses(changed(clues, run=changed(clues.run, test=whole))))
+        yield guesses, 0
+        yield list(with_frequent_resets(guesses)), FEW_SEEDS
         yield [*requests_at_once(clues, whole), *requests_before_fault(clues, whole)], 0
         lates = [*last_scene(clues, whole), *lates]
         for late in lates:
