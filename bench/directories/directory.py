@@ -201,7 +201,7 @@ def link_latest(runs: Path, directory: Path | None) -> None:
     if directory is None or (link.exists() and not link.is_symlink() and _pointed_at(link) is None):
         return
     with suppress(OSError, ValueError):
-        target = os.path.relpath(directory, runs)
+        target = Path(os.path.relpath(directory, runs)).as_posix()
         fresh.unlink(missing_ok=True)
         if sys.platform != "win32":  # Few users may make links there, and none can be replaced in one step.
             with suppress(OSError):  # Some file systems have no links.
