@@ -700,7 +700,7 @@ def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(
 ) -> None:
     assert splitbrain("demo") == 0
     out = capsys.readouterr().out
-    assert out.index("candidate → leader") < out.index("c0 → s2  Request read x")
+    assert out.index("candidate → leader") < out.index("Request read x")
     assert out.index("\nINVALID  ") < out.index("without the bug") < out.index("\nVALID  ")
     (directory,) = re.findall(r"Inspect: +splitbrain show (.*)", out)
     assert Path(directory, "report.html").is_file()

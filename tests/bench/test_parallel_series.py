@@ -164,4 +164,4 @@ def test_a_failure_is_shown_before_it_is_shrunk(monkeypatch, capsys, series):
         lambda *_, **__: shown.append(capsys.readouterr().err) or (None, True),
     )
     assert main.run(["run", *FAILING, *series, "--shrink"]) == 1
-    assert shown[0].splitlines()[-1].startswith("INVALID  ")
+    assert " failed (" in shown[0].splitlines()[-1]

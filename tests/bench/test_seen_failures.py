@@ -186,7 +186,7 @@ def test_a_campaign_that_is_interrupted_in_a_repeat_has_stored_its_failure(monke
     MadeUpRuns(monkeypatch, lambda had: "lost write")
     monkeypatch.setattr(Here, "wait", interrupted)
     assert command(CAMPAIGN) == 1
-    assert "splitbrain replay runs/" in capsys.readouterr().out
+    assert "\n  splitbrain show runs/" in capsys.readouterr().out
     assert command(["explain"]) == 1
 
 
