@@ -74,7 +74,7 @@ def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> 
     for name in (*FAMILIES, *PATTERNS, *SHAPES, *filter(None, MESSAGES), *get_args(Moment)):
         assert f"`{name}`" in text, name
     schedules = re.findall(r"```json\n(.*?)```", text + (ROOT / "nemesis/README.md").read_text(), flags=re.DOTALL)
-    for schedule, faults in zip(schedules, (1, 3, 3), strict=True):
+    for schedule, faults in zip(schedules, (1, 1, 3, 3), strict=True):
         (tmp_path / "schedule.json").write_text(schedule)
         assert len(load_schedule(tmp_path / "schedule.json")) == faults
 
