@@ -19,7 +19,7 @@ def stale_read(run: RunResult) -> bool:
     absences = [(began, ended + SECOND) for began, ended in _periods(run, "pause", "partition")]
     for evidence in _evidence(run, "stale read", "stale read or lost write"):
         read = run.history.operations[evidence.culprit]
-        reads = [each for each in run.history.by_key[read.key] if each.f == read.f and each.outcome == "ok"]
+        reads = [each for each in run.history.by_key()[read.key] if each.f == read.f and each.outcome == "ok"]
         if evidence.anomaly != "stale read" and reads[-1].output == read.output:
             continue  # The old value stays, so the write may be lost.
         writes = [each for each in evidence.operations if _wrote(each) and each.precedes(read)]

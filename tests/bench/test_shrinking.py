@@ -13,7 +13,7 @@ from stored_plans import stored
 
 from splitbrain import Fault, Request, Test, Trigger, check, load, run
 from splitbrain.bench.cli import main
-from splitbrain.bench.run import RunResult
+from splitbrain.bench.run import Recording, RunResult
 from splitbrain.bench.shrinking.clues import clues_of
 from splitbrain.bench.shrinking.cuts import each_plain_fault
 from splitbrain.bench.shrinking.emit import emitted
@@ -144,7 +144,8 @@ def test_little_is_left_of_a_failing_run_and_it_is_the_bugs(name: str, smallest:
     result = smallest[name]
     assert len(result.history) <= 8
     assert len(result.test.schedule) <= 3
-    assert run(result.test).record == result.record
+    recording = Recording(None, result.record.command, anomaly=failure_of(result).anomaly)
+    assert run(result.test, recording=recording).record == result.record
     assert run(replace(result.test, bug=None)).found_by == ()
 
 

@@ -92,7 +92,7 @@ def _without(history: History, guesses: Sequence[Exchange], clients: int) -> His
     for guess in guesses:
         if guess.meaning == "not_leader":  # The write was retried, so it may have been applied twice.
             write = history.operations[guess.operation]
-            later = (each for each in history.by_key[write.key] if not each.precedes(write))
+            later = (each for each in history.by_key()[write.key] if not each.precedes(write))
             doubtful |= {each.index for each in later if each.f == "cas" or written_by(write) & values_in(each.output)}
     return History.from_events(_with_unknown_outcomes(history, doubtful, clients))
 

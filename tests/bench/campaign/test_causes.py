@@ -69,7 +69,7 @@ def part(cause: str, faults: str | None = None, code: str = READ, bug: str | Non
 @pytest.mark.parametrize(
     ("one", "other"),
     [
-        (part(STALE, "partition"), part(LOST, "pause messages.loss", "a.py: on_Request 3-4, read 10")),
+        (part(STALE, "partition"), part(STALE_CAS, "pause messages.loss", "a.py: on_Request 3-4, read 10")),
         (part(VOTED, "kill"), part(FORGOT, "kill disk.loss")),
         (part(VOTED, "kill"), part("one-leader: … and … lead", "kill partition")),
         (part(STALE, "partition", ""), part(STALE_CAS, "", "")),
@@ -84,6 +84,7 @@ def test_alike(one: Part, other: Part) -> None:
 @pytest.mark.parametrize(
     ("one", "other"),
     [
+        (part(STALE, "partition"), part(LOST, "partition")),
         (part(STALE, "partition"), part(LOST, "kill")),
         (part(STALE, "partition"), part(STALE_CAS, "clock.drift")),
         (part(STALE, "partition"), part(LOST, "partition", FORWARD)),

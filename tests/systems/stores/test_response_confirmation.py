@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from contextlib import suppress
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -10,8 +11,22 @@ from store_clients import site_of
 from styled_server import STYLES, Store, framed
 from styled_stores import CLIENTS, declared
 
-from splitbrain import Completion, History, Invocation, NemesisEvent, Refused, Unknown
+from splitbrain import (
+    Budget,
+    Completion,
+    History,
+    Invocation,
+    NemesisEvent,
+    Refused,
+    Test,
+    Unknown,
+    check,
+    kv,
+    linearizable,
+)
+from splitbrain.bench.judging.played import Played
 from splitbrain.bench.judging.responses.confirmation import unconfirmed_guesses
+from splitbrain.bench.judging.responses.review import reviewed
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.protocol import TcpProtocol
 
@@ -46,6 +61,25 @@ def history_of(steps: Iterable[tuple[str, str, Any, Any, Any]], faults_at: int =
         events.append(Invocation(operation=index, process=index, f=f, key=key, input=given, time=index))
         events.append(Completion(operation=index, process=index, outcome=outcome, output=output, time=index))
     return History.from_events(events)
+
+
+def test_a_write_that_was_retried_after_an_ambiguous_rejection_may_be_applied_twice() -> None:
+    history = history_of([("append", "x", "7 ", None, "ok"), ("get", "x", None, "7 7 ", "ok")])
+    request = {"operation": 0, "kind": "append", "key": "x", "server": "n1", "request": "append x 7_", "value": "7_"}
+    rejection = Exchange(text="OK follower", meaning="not_leader", certainty="ambiguous", **request)
+    played = Played(history, SimpleNamespace(exchanges=[rejection]), (), None)
+    revised = reviewed(played, Test("raft", seed=1), [linearizable(kv())], Budget())
+    assert revised.question.exchange == rejection
+    assert check(history, "kv").grade == "invalid" != check(revised.history, "kv").grade
+
+
+def test_a_mismatch_is_confirmed_by_a_comparison_that_had_to_fail() -> None:
+    steps = [("write", "x", 1, None, "ok"), ("write", "x", 2, None, "ok")]
+    steps += [("cas", "x", (1, 3), False, "ok"), ("cas", "x", (2, 4), False, "ok"), ("cas", "x", (2, 5), False, "ok")]
+    request = {"kind": "cas", "key": "x", "server": "n1", "request": "", "meaning": "mismatch", "certainty": "guess"}
+    texts = {2: "comparison failed", 3: "replication failed", 4: "comparison failed"}
+    exchanges = [Exchange(operation=index, text=text, **request) for index, text in texts.items()]
+    assert unconfirmed_guesses(history_of(steps), exchanges) == [exchanges[1]]
 
 
 @pytest.mark.slow
