@@ -1,10 +1,11 @@
 """Compares the simulator with and without namespaces: its CPU time, and whether its runs are identical.
 
-    python benchmarks/isolation.py --seeds 10 c python etcd
-    python benchmarks/isolation.py --seeds 10 --old /old/bin/python c python etcd
+    python benchmarks/isolation.py --seeds 20 etcd
+    python benchmarks/isolation.py --seeds 10 --old /old/bin/python c go python
 
 Each seed runs with partitions, kills and power failures: once with namespaces, and twice under the restrictions of a
-default container (tests/helpers/confine.py). Exits with 1 if event logs differ, or if a correct server fails.
+default container (tests/helpers/confine.py). Exits with 1 if the two confined runs differ, if a correct server fails,
+or if any run of c, go or python differs.
 """
 
 import json
@@ -18,10 +19,16 @@ from pathlib import Path
 import click
 
 CONFINE = Path(__file__).resolve().parents[1] / "tests" / "helpers" / "confine.py"
-SYSTEMS = {"c": "c/kv.py", "python": "store/kvstore.py"}
-"""The templates. Any other name is passed on as a system, such as etcd, which is written in Go."""
+SYSTEMS = {"c": "c/kv.py", "go": "go_store.py", "python": "store/kvstore.py"}
+"""Any other name is passed on as a system."""
 HAS_PLANTED_BUG = ("c",)
 
+GO_SOURCE = Path(__file__).resolve().with_name("programs") / "forwarding_store.go"
+GO_STORE = """from splitbrain import Http, store
+
+client = Http(write="PUT /kv/{key} {value}", read="GET /kv/{key}")
+system = store("./go_store {address}:{port} {cluster}", port=8080, client=client, failover=0)
+"""
 RUN_SEEDS = """
 import json, sys
 from splitbrain import Test, run
@@ -49,12 +56,15 @@ class Sample:
 def main(systems: tuple[str, ...], seeds: int, operations: int, profile: str, old: str | None) -> None:
     fields = {"world": "simulated", "faults": "partition,kill,power", "operations": operations, "date": "seeded"}
     confined = [sys.executable, str(CONFINE), profile, sys.executable]
-    pythons = {"namespaces": [sys.executable], profile: confined, f"{profile} again": confined}
+    pythons = {"namespaces": [sys.executable], "confined": confined, "rerun": confined}
     if old:
         pythons["0.8"], fields["planner"] = [old], 6
     has_passed = True
     with tempfile.TemporaryDirectory() as folder:
         write_templates(folder, old or sys.executable)
+        if "go" in systems:
+            subprocess.check_call(["go", "build", "-o", "go_store", GO_SOURCE], cwd=folder)
+            Path(folder, SYSTEMS["go"]).write_text(GO_STORE)
         for system in systems:
             test = {**fields, "system": SYSTEMS.get(system, system)}
             samples = {name: measure(python, test, seeds, folder) for name, python in pythons.items()}
@@ -82,17 +92,20 @@ def children_cpu_seconds() -> float:
 
 
 def report(system: str, samples: dict[str, Sample]) -> bool:
-    """Print each sample relative to the one with namespaces. Return whether all agree, without a false alarm."""
-    baseline = samples["namespaces"]
+    """Print each sample, with its CPU time relative to namespaces. Return whether the system has passed."""
+    baseline, has_passed = samples["namespaces"], True
     for name, sample in samples.items():
-        identical = sum(ours == theirs for ours, theirs in zip(sample.event_logs, baseline.event_logs, strict=True))
+        reference = "confined" if name == "rerun" else "namespaces"
+        identical = sum(map(str.__eq__, sample.event_logs, samples[reference].event_logs))
+        if system in SYSTEMS or name == "rerun":
+            has_passed &= identical == len(sample.event_logs)
         verdicts = ", ".join(f"{sample.verdicts.count(each)} {each}" for each in sorted(set(sample.verdicts)))
         click.echo(
             f"{system:8} {name:13} {sample.cpu_seconds:6.1f} CPU s  {sample.cpu_seconds / baseline.cpu_seconds:.2f}x  "
-            f"{identical} of {len(baseline.event_logs)} identical  {verdicts}"
+            f"{identical} of {len(baseline.event_logs)} identical to {reference:10}  {verdicts}"
         )
     has_false_alarm = system not in HAS_PLANTED_BUG and any("invalid" in each.verdicts for each in samples.values())
-    return not has_false_alarm and all(each.event_logs == baseline.event_logs for each in samples.values())
+    return has_passed and not has_false_alarm
 
 
 if __name__ == "__main__":

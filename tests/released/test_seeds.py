@@ -25,7 +25,9 @@ SECOND_PLANNER = json.loads((HERE / "second_planner.json").read_text())
 
 
 def hash_of_plans(system, faults):
-    plans = [plan_of(splitbrain.Test(system, seed=seed, faults=faults, planner=2)).faults for seed in range(10)]
+    network = "namespaces" if splitbrain.Test(system).world == "local" else "loopback"  # `auto` depends on the machine
+    tests = [splitbrain.Test(system, seed=seed, faults=faults, planner=2, network=network) for seed in range(10)]
+    plans = [plan_of(test).faults for test in tests]
     fields = [{name: value for name, value in msgspec.to_builtins(each).items() if value} for each in sum(plans, ())]
     return hashlib.blake2b(json.dumps(fields).encode(), digest_size=8).hexdigest()
 

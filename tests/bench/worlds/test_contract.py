@@ -233,7 +233,8 @@ def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys
         plans = [] if family in NOT_OF_WORLDS else [[fault(family, 0, case.lasts)]]
         for faults in (family, *plans):
             assert ran(case, faults) == 254, faults
-            (line,) = (line for line in capsys.readouterr().err.splitlines() if not line.startswith("running "))
+            lines = capsys.readouterr().err.splitlines()
+            (line,) = (line for line in lines if not line.startswith(("running ", "note: ")))
             assert line.startswith("splitbrain: faults: ")
             assert family.rpartition(".")[2] in line
 

@@ -15,7 +15,7 @@ from typing import Any
 from weakref import WeakSet
 
 import pytest
-from traced import needs_tracer
+from traced import needs_namespaces, needs_tracer
 
 from splitbrain import Fault
 from splitbrain.bench.worlds.tracer.capture import PacketCapture
@@ -261,6 +261,7 @@ def test_the_relay_notes_the_bytes_that_a_hold_has_kept_back(pair: Pair) -> None
 DATAGRAM = "socket.socket(type=socket.SOCK_DGRAM).sendto"
 
 
+@needs_namespaces
 def test_the_relay_keeps_the_data_that_never_arrives(pair: Pair) -> None:
     pair.start("client", f"at(0.5); end = dial(); at(1.5); end.sendall(b'held'); {DATAGRAM}(b'lost', SERVER); at(9)")
     pair.run(1)
@@ -388,6 +389,7 @@ def test_a_packet_may_reset_its_connection(pair: Pair) -> None:
 
 
 @pytest.mark.parametrize("fault", ["partition", "packets.loss"])
+@needs_namespaces
 def test_a_datagram_is_lost_for_good(pair: Pair, fault: Family) -> None:
     program = """
 end = socket.socket(type=socket.SOCK_DGRAM)
