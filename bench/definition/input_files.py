@@ -34,7 +34,7 @@ def current_hashes(inputs: Mapping[str, str]) -> dict[str, str]:
 
 
 def _is_project_file(path: Path, root: Path) -> bool:
-    if not path.is_relative_to(root) or not is_in_project(path):
+    if root not in path.parents or not is_in_project(path):
         return False
     # A project can contain its virtual environment, and a home folder contains toolchains such as `.nvm`.
     splitbrain_package = Path(__file__).parents[2]

@@ -12,7 +12,7 @@ from traced import needs_tracer
 
 from splitbrain import Outline, Plan, Test, UsageError
 from splitbrain.bench.cli.recorded_runs import in_bundle
-from splitbrain.bench.definition.input_files import current_hashes
+from splitbrain.bench.definition.input_files import current_hashes, input_hashes
 from splitbrain.bench.definition.own_files import file_at
 from splitbrain.bench.directories.directory import Recorded, RunDirectory
 from splitbrain.bench.directories.stored_bundles import find_bundle, store_bundle
@@ -130,6 +130,13 @@ def test_including_everything_skips_secrets_and_generated_folders(project, patte
 def test_a_secret_is_bundled_only_on_request(project):
     assert not bundle_of([Test("raft", seed=1)], [file_at(".env")]).manifest.files
     assert set(bundle_of([Test("raft", seed=1, include=".env")]).manifest.files) == {".env"}
+
+
+def test_a_project_in_the_home_folder_excludes_its_toolchains(project, monkeypatch):
+    monkeypatch.setenv("HOME", str(project))
+    write(project, {".nvm/node": "", "table.js": ""})
+    opened = [str(project / name) for name in ("", ".nvm/node", "table.js")]
+    assert list(input_hashes(Test("raft", seed=1), opened)) == ["table.js"]
 
 
 def stored_run(project):
