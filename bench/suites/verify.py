@@ -18,6 +18,7 @@ from splitbrain.reports.summary import violation_lines
 from splitbrain.reports.trace.table import WIDTH
 from splitbrain.reports.violation import violation_of
 from splitbrain.reports.words import counted, printable
+from splitbrain.support.encoding import for_stdout
 from splitbrain.systems.system import System
 
 from ..aftermath import Aftermath
@@ -94,7 +95,8 @@ def verify(
             raise KeyboardInterrupt
         lines = list(_message(result, runs, is_kept_test=bool(kept_for)))
     kind = InterruptedFailureError if aftermath.interrupted else AssertionError
-    raise kind("\n".join(lines or (*_shown(result), "", *aftermath.notes, *_again(result))))
+    message = "\n".join(lines or (*_shown(result), "", *aftermath.notes, *_again(result)))
+    raise kind(for_stdout(message))
 
 
 def _passes(result: RunResult) -> bool:
