@@ -78,7 +78,7 @@ def verify(
         raise type(error)(*error.args) from None
     record = result.record
     if record.grade == "interrupted":
-        raise KeyboardInterrupt
+        raise KeyboardInterrupt(record.sentence)  # A limit of the simulator also ends a run, and names its remedy.
     if _passes(result):
         _note_excuses(result)
         for caveat in record.caveats:
