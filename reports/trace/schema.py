@@ -83,7 +83,8 @@ class Function(_Record, frozen=True):
 class Call(_Record, frozen=True):
     """The lines of `Trace.functions[function]` that an event executed. The handler has `depth` 0.
 
-    `entry` is the line at which the function was entered, or at which a coroutine resumed.
+    `entry` is the line at which the function was entered, or at which a coroutine resumed. For an external program, it
+    is the line that led to the event, or else the most distinctive one.
     """
 
     function: int

@@ -40,7 +40,7 @@ class MadeUpRuns:
         self._server, self._step = server, step
         monkeypatch.setattr(RUN, "play", self._play)
         monkeypatch.setattr(RUN._Analysis, "_story_of_programs", lambda _: step("story") or (None, None))
-        monkeypatch.setattr(RUN._Analysis, "_repeat", lambda _: step("repeat"))
+        monkeypatch.setattr(RUN._Analysis, "_repeat", lambda _, **__: step("repeat"))
         monkeypatch.setattr("splitbrain.reports.page.render", lambda *_, **__: step("page") or "a page")
         monkeypatch.setattr("splitbrain.bench.driving.preparation.require_world", lambda *_, **__: None)
         monkeypatch.setattr("splitbrain.bench.cli.campaign.require_runnable", lambda *_: None)

@@ -4,7 +4,7 @@ import os
 import re
 import struct
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -17,7 +17,6 @@ from ..stalls import names
 from ..stalls.elf import Elf
 from ..stalls.go_table import GoTable, is_go
 from . import dwarf
-from .dwarf import Statement
 from .project import Project
 
 _GO_SCHEDULER: Final[dict[str, StepKind]] = {
@@ -66,15 +65,13 @@ class LineTables:
         def is_wanted(file: str) -> bool:
             return self.project.source(file, path) is not None
 
-        if ".debug_line" in elf.sections or ".zdebug_line" in elf.sections:
-            statements = dwarf.statements(path, is_wanted, self._check_time)
-        elif go is not None:
-            statements = _go_statements(go, is_wanted)
-        else:
-            return LineTable(problem=f"{name} has no debug information; build it with -g")
+        # Go's own line table survives stripping, but it lists moved instructions, and so marks branches that never ran.
+        if elf.sections.keys().isdisjoint((".debug_line", ".zdebug_line")):
+            flags = "without the linker flags -s and -w" if go else "with -g"
+            return LineTable(problem=f"{name} has no debug information; build it {flags}")
 
         lines: defaultdict[int, list[Line]] = defaultdict(list)
-        for address, file, number in statements:
+        for address, file, number in dwarf.statements(path, is_wanted, self._check_time):
             source = self.project.source(file, path)
             if source is not None and elf.read(address, 1) not in (b"", _INT3):
                 lines[elf.offset_of(address)].append(Line(source, number))
@@ -94,13 +91,6 @@ def _may_have_project_code(path: str) -> bool:
         return False
     with open(path, "rb") as file:
         return file.read(4) == b"\x7fELF"
-
-
-def _go_statements(go: GoTable, is_wanted: Callable[[str], bool]) -> Iterator[Statement]:
-    """For stripped programs. Unlike DWARF, this table also lists instructions that the compiler has moved."""
-    for function in go.functions:
-        if not names.GO_LIBRARY.match(function.name) and is_wanted(go.file_of(function)):
-            yield from (Statement(*start) for start in go.line_starts(function))
 
 
 def _changed_file(lines: set[Line], program: str) -> SourceFile | None:

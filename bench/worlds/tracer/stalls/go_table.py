@@ -1,7 +1,6 @@
 """Go's table of functions and lines, which `strip` leaves in a program. Go's runtime/symtab.go has its layout."""
 
 import struct
-from bisect import bisect_right
 from collections.abc import Iterator
 from typing import Final
 
@@ -39,15 +38,10 @@ class GoTable:
 
     def file_of(self, function: Function) -> str:
         file = self._value(function, _FILES, function.start)
-        return self._file_name(function, file)
-
-    def line_starts(self, function: Function) -> Iterator[tuple[int, str, int]]:
-        """Yield the address, file and line of each run of instructions from one line, including inlined ones."""
-        files = list(self._ranges(function, _FILES))
-        ends = [end for _, end, _ in files]
-        for address, _, line in self._ranges(function, _LINES):
-            _, _, file = files[bisect_right(ends, address)]
-            yield address, self._file_name(function, file), line
+        if file < 0:
+            return ""
+        unit = self._number(self._records[function] + _UNIT)
+        return self._text(self._files + self._number(self._units + 4 * (unit + file)))
 
     def line_of(self, function: Function, address: int) -> int:
         """The last line in the function's own file up to this address, because a lock is inlined from another."""
@@ -61,12 +55,6 @@ class GoTable:
             return []
         first_table = 40 if self._version == 20 else 36
         return [range(start, end + 1) for start, end, kind in self._ranges(function, first_table) if kind != _SAFE]
-
-    def _file_name(self, function: Function, file: int) -> str:
-        if file < 0:
-            return ""
-        unit = self._number(self._records[function] + _UNIT)
-        return self._text(self._files + self._number(self._units + 4 * (unit + file)))
 
     def _value(self, function: Function, field: int, address: int) -> int:
         return next((value for _, end, value in self._ranges(function, field) if address < end), -1)

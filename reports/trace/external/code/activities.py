@@ -46,6 +46,7 @@ class _Grouper:
         self._accepted = accepted
         self._current: Activity | None = None
         self._blocked: dict[int, Activity] = {}
+        self._suspended: set[int] = set()
         self._histories: dict[int, list[tuple[Activity, Step]]] = {}
         """The steps of each task since it started or last looked for input."""
 
@@ -57,7 +58,8 @@ class _Grouper:
             case "gap" | "start":
                 self._interrupt(step)
             case "sleep":
-                self._blocked.pop(step.task, None)
+                if step.task not in self._suspended:  # A goroutine is suspended by putting it to sleep.
+                    self._blocked.pop(step.task, None)
             case "poll" | "exit":
                 self._blocked.pop(step.task, None)
                 history = self._histories.pop(step.task, [])
@@ -80,6 +82,10 @@ class _Grouper:
             activity = self._begin(step)
         activity.steps.append(step)
         self._histories.setdefault(step.task, []).append((activity, step))
+        if step.kind == "suspend":
+            self._suspended.add(step.task)
+        else:
+            self._suspended.discard(step.task)
         if step.kind == "read":
             activity.reads.append(step)
         elif step.kind in ("file", "suspend"):

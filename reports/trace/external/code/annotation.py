@@ -72,7 +72,7 @@ class _Annotator:
             if function := self._index.function_at(line):
                 lines[function].append(line)
         ranked = sorted(lines, key=lambda function: self._relevance(function, lines[function]), reverse=True)
-        entries = {function: min(line.number for line in own) for function, own in lines.items()}
+        entries = {function: max(own, key=self._rarity.__getitem__).number for function, own in lines.items()}
         if executed.ends_at_event and (last := self._index.function_at(executed.lines[-1])):
             ranked.sort(key=lambda function: function is not last)
             entries[last] = executed.lines[-1].number

@@ -52,6 +52,9 @@ class _Position(NamedTuple):
     def step(self) -> Step:
         return self.activity.steps[self.offset]
 
+    def lines_of_task(self, part: slice) -> list[Line]:
+        return _lines(step for step in self.activity.steps[part] if step.task == self.step.task)
+
 
 class Attribution:
     def __init__(self, observed: "Observed") -> None:
@@ -107,6 +110,8 @@ class Attribution:
                 return self._leading_to(call.server, "file", call.time, SLICE_NS if call.call == "sync" else 0)
             case InjectedFault(family="stall", targets=(server, *_)):
                 return self._leading_to(server, "suspend", ref.time, SLICE_NS)
+            case FaultEnd(InjectedFault(family="stall", targets=(server, *_)) as fault):
+                return self._after_suspension(server, fault.start)
             case FaultEnd(fault, servers) if fault.family in KILLS:
                 return self._startup(servers, fault.start, ref.time)
             case Crash() as crash:
@@ -191,14 +196,22 @@ class Attribution:
             return replace(executed, scope=f"the last of the operation's {len(messages)} messages")
         return executed
 
-    def _leading_to(self, server: str, kind: str, time: int, tolerance: int) -> Executed | None:
+    def _last_step(self, server: str, kind: str, time: int, tolerance: int) -> _Position | None:
         positions = self._positions[server, kind]
         index = bisect_right(positions, time, key=lambda position: position.step.time) - 1
-        if index < 0 or positions[index].step.time < time - tolerance:
+        return positions[index] if index >= 0 and positions[index].step.time >= time - tolerance else None
+
+    def _leading_to(self, server: str, kind: str, time: int, tolerance: int) -> Executed | None:
+        position = self._last_step(server, kind, time, tolerance)
+        if position is None:
             return None
-        activity, offset = position = positions[index]
-        steps = [step for step in activity.steps[: offset + 1] if step.task == position.step.task]
-        return Executed(activity, _lines(steps), ends_at_event=True)
+        return Executed(position.activity, position.lines_of_task(slice(position.offset + 1)), ends_at_event=True)
+
+    def _after_suspension(self, server: str, suspended: int) -> Executed | None:
+        position = self._last_step(server, "suspend", suspended, SLICE_NS)
+        if position is None:
+            return None
+        return Executed(position.activity, position.lines_of_task(slice(position.offset, None)))
 
     def _last_lines(self, server: str, time: int) -> Executed | None:
         executed = self._leading_to(server, "lines", time, MARGIN_NS)
@@ -208,7 +221,7 @@ class Attribution:
         starts = [each for each in self.activities if each.is_start and each.server in servers]
         starts = [each for each in starts if killed <= each.time <= restarted + MARGIN_NS]
         start = max(starts, key=lambda each: len(each.steps), default=None)
-        return start and Executed(start, _lines(start.steps), scope=f"the startup of {start.server}")
+        return Executed(start, _lines(start.steps), scope=f"the startup of {start.server}") if start else None
 
 
 def _lines(steps: Iterable[Step]) -> list[Line]:

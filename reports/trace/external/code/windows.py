@@ -19,7 +19,7 @@ def windows_of(trace: Trace) -> Windows:
     earlier = [event for event in trace.events if event.id <= (trace.failure or 0)]
     context = [*earlier[-CONTEXT_EVENTS:], *(event for event in earlier if event.nearby)]
     return Windows(
-        key=Intervals(_around(trace.key_events, servers)),
+        key=Intervals((*_around(trace.key_events, servers), *_suspensions(trace.key_events))),
         context=Intervals(_around(context, servers)),
         restarts=Intervals(_downtimes(earlier)),
     )
@@ -31,6 +31,14 @@ def _around(events: Sequence[Event], servers: Sequence[str]) -> Iterator[tuple[s
         for server in involved or servers:
             time = event.sent if server == event.sender and event.sent is not None else event.time
             yield server, max(0, time - MARGIN_NS), time + MARGIN_NS
+
+
+def _suspensions(events: Sequence[Event]) -> Iterator[tuple[str, int, int]]:
+    """The other half of a race runs while the thread is suspended."""
+    starts: dict[int | None, int] = {}
+    for event in events:
+        if event.kind == "stall":
+            yield event.node, starts.setdefault(event.fault, event.time), event.time
 
 
 def _downtimes(events: Sequence[Event]) -> Iterator[tuple[str, int, int]]:
