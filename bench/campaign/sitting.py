@@ -223,7 +223,7 @@ class Sitting:
                 self._foretold.add(failure)
                 name = self._tally.name_of(row.system)
                 found = f"{anomaly_name(row.name)}{doubt}"
-                self._screen.show([Line(f"Not counted: a rerun of a {name} failure failed differently: {found}")])
+                self._screen.show([Line(f"Not counted: a rerun of {name} also found: {found}")])
 
     def _count_others(self, rows: Iterable[Repeat]) -> None:
         for row in rows:

@@ -92,7 +92,7 @@ def _variables(memory: Json, events: Sequence[Event], trace: Trace) -> list[str]
 
 def _size(value: Json) -> str:
     """Describe a value that is too long to show: a mapping by its keys, and anything else by its length."""
-    items = value.get("$set", value.get("$raw", value)) if isinstance(value, dict) else value
+    items: Json = value.get("$set", value.get("$raw", value)) if isinstance(value, dict) else value
     if isinstance(items, dict) and len(keys := ", ".join(key.strip(".") for key in items)) <= LONGEST_VALUE:
         return f"<entries {keys}>"
     return f"<length {len(items)}>"

@@ -44,6 +44,9 @@ class Columns:
         columns = cls(origin, time, place, room, code=code)
         with_effects = [row.cells for row in rows if row.cells.effects]
         shared = room - len(_GAP)
+        if code and not with_effects:  # Keep the code next to its event.
+            longest = max(len(row.cells.as_row.text) for row in rows)
+            return replace(columns, event=min(room, max(longest, NARROWEST_COLUMN)))
         if not with_effects or shared < 2 * NARROWEST_COLUMN:
             return columns
         event_widths = range(NARROWEST_COLUMN, shared - NARROWEST_COLUMN + 1)
