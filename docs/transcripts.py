@@ -26,6 +26,7 @@ STEP = re.compile(
 RUN_ID = re.compile(r"\b[0-9a-f]{12}\b")
 TIME = re.compile(r"\b\d[\d.–]* ?[mµ]?s\b(?: \(\d+:\d\d:\d\d\))?")
 ELAPSED = re.compile(r"(\b(?:passed|failed|inconclusive)\b.*? in )\d.*")
+PADDED_CELL = re.compile(r"\([^()\n]*\) {2,}")
 TIME_COLUMN = re.compile(r"^([> ]) +\d+\.\d  ", re.MULTILINE)
 
 
@@ -92,13 +93,19 @@ class Reader:
             raise RuntimeError(f"`{command}` has exited with {done.returncode}:\n{done.stdout}{done.stderr}")
         self._folder = self._folder.joinpath(*re.findall(r"\bcd (\S+)", command))
         output = ELAPSED.sub(r"\1… s", RUN_ID.sub("ID", done.stdout))
-        return TIME.sub("… s", TIME_COLUMN.sub(r"\1 …  ", output)) if self._hides_times else output
+        return _without_times(output) if self._hides_times else output
 
     def _apply(self, diff: str) -> None:
         lines = diff.splitlines(keepends=True)
         before, after = ("".join(line[1:] for line in lines if line[0] != other) for other in "+-")
         (file,) = (path for path in self._folder.glob("*.*") if path.is_file() and before in path.read_text())
         file.write_text(file.read_text().replace(before, after))
+
+
+def _without_times(output: str) -> str:
+    """Replace times with an ellipsis. A table cell keeps its width, so that the next column stays aligned."""
+    output = PADDED_CELL.sub(lambda cell: TIME.sub("… s", cell[0]).ljust(len(cell[0])), output)
+    return TIME.sub("… s", TIME_COLUMN.sub(r"\1 …  ", output))
 
 
 def _commands(step: re.Match[str]) -> list[str]:

@@ -52,8 +52,8 @@ def test_the_transcripts_of_the_tutorial_show_what_its_text_tells() -> None:
     shown = "".join(re.findall(r"```console\n(.*?)```", pages, re.DOTALL))
     steps = (
         "VALID",
-        "Lost write",
-        "Crash point: .* truncated",
+        "INVALID  lost write",
+        "  Crash point: .* truncated",
         "Same as",
         "2 failed",
         ".* truncate data",
@@ -66,10 +66,11 @@ def test_the_transcripts_of_the_tutorial_show_what_its_text_tells() -> None:
 @pytest.mark.parametrize(
     ("page", "lines"),
     [
-        ("../README.md", ("30 passed", "Stale read", ".* s1 → s2 +dropped Forward", "INVALID")),
-        ("tutorial/nodes.md", ("VALID", "Stale read", r"  > c\d +read", "20 passed", ".*monotonic-versions")),
-        ("how-to/bundled.md", ("VALID", ".* pause", "INVALID +invariant", "INVALID +not linearizable")),
+        ("../README.md", ("30 passed", ".* s1 → s2 +dropped Forward", "INVALID  stale read")),
+        ("tutorial/nodes.md", ("VALID", "INVALID  stale read", r"  > c\d +read", "20 passed", ".*monotonic-versions")),
+        ("how-to/bundled.md", ("VALID", ".* pause", "INVALID +invariant", "INVALID +stale read")),
         ("how-to/campaigns.md", (".*paxos: stale read", "3 new", "sharded +lost write")),
+        ("how-to/liveness.md", (".*PutOk ×20 +no change", ".*acks={}", "INVALID  liveness")),
         ("how-to/failures.md", (".*partition {s1} / {s2, vs}", ".*dropped Forward", ".*AnswersFirst.replicate")),
     ],
 )
