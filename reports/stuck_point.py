@@ -10,7 +10,8 @@ from splitbrain.histories.operation import Operation
 from .words import counted, either, keyed_request
 
 WIDTH: Final = 48
-"""Longer states and responses are shortened."""
+STATE_WIDTH: Final = 120
+"""Longer responses and states are shortened."""
 
 
 def stuck_headline(evidence: Evidence, stuck: StuckPoint, wrong: Operation, when: str) -> str:
@@ -37,9 +38,14 @@ def state_lines(stuck: StuckPoint, wrong: Operation) -> Iterator[str]:
             outcome = f"the result fits, but then operation {each.excludes} cannot be linearized"
         else:
             outcome = f"expected {elided(each.expected)}" if each.expected else "the model rejects the operation"
-        yield f"  state {elided(each.state)}{origin}: {outcome}"
+        yield f"  state {elided(each.state, STATE_WIDTH)}{origin}: {outcome}"
 
 
 def elided(text: str, limit: int = WIDTH) -> str:
     """The text without its middle, because strings and queues grow at their end."""
-    return text if len(text) <= limit else f"{text[: limit // 3]}…{text[-(2 * limit // 3) :]}"
+    if len(text) <= limit:
+        return text
+    head, tail = text[: limit // 3], text[-(2 * limit // 3) :]
+    if ", " in head and ", " in tail:  # Half of an item would show a wrong number.
+        return f"{head.rpartition(', ')[0]}, …, {tail.partition(', ')[2]}"
+    return f"{head}…{tail}"

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from fnmatch import fnmatch
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.checkers.checker import Budget, Checker
@@ -25,6 +26,7 @@ from .check_output import choices, details, headline, read_as, to_json, write_re
 from .histories import have_one_client_each, histories, judged_alone, parts, passed_over
 from .output import echo
 from .terminal import show
+from .verbosity import verbosity
 
 if TYPE_CHECKING:
     from ..definition.workload import Workload
@@ -67,6 +69,7 @@ def check_paths(
     if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in found}:
         raise UsageError(f"--report {report} would overwrite the history: choose a different file")
     unused: list[set[tuple[str, str]]] = []
+    needs_only_verdict = verbosity() == "quiet" and not as_json and report is None
 
     def asked_for(name: str) -> Asked:
         words, is_shared = (",".join(fields), ",".join(answers)), len(found) > 1 and not join
@@ -80,7 +83,8 @@ def check_paths(
                 asked = asked_for(name)
                 again = _again(arguments, asked, models, level, workload)
                 with memory_reserve(), _blaming(asked.own_model):
-                    for checked in _told(results(), as_json, again, alone=len(checks) == 1):
+                    stages = islice(results(), 1) if needs_only_verdict and len(checks) == 1 else results()
+                    for checked in _told(stages, as_json, again, alone=len(checks) == 1):
                         codes[-1] = of_grade(checked.grade)
             except MemoryError:
                 code = _refuse(name, HistoryError(OUT_OF_MEMORY))
@@ -196,7 +200,8 @@ def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *,
             show([headline(first), *choices(first, again)])
             yield first
         checked = [first, *stages][-1]
-        show(details(checked, first))
+        if verbosity() != "quiet":
+            show(details(checked, first))
         yield checked
     else:
         checked = next(stages, first)  # Its one line tells no more than the name of what is wrong.

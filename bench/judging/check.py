@@ -1,15 +1,19 @@
 """`splitbrain.check`, the public function that judges a history."""
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+
+import msgspec
 
 from splitbrain.checkers.checker import Budget, Checker, budget_of
 from splitbrain.checkers.models import Model
 from splitbrain.checkers.models.catalogue import model_of
 from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import HistoryError
 from splitbrain.histories.argument_errors import as_history, mistaken
 from splitbrain.histories.history import History
+from splitbrain.histories.value import to_value
 from splitbrain.reports.clients import names_in_file, renamed
 from splitbrain.reports.names import verdict_name
 from splitbrain.support.units import Duration
@@ -25,6 +29,7 @@ def check(
     budget: Budget | Duration | None = None,
     *,
     level: str | None = None,
+    initial: object = None,
 ) -> Verdict:
     """Check a history, as `splitbrain check` does.
 
@@ -39,6 +44,7 @@ def check(
             operations, and the verdict is inconclusive if no model fits.
         budget: Resource limits, or just a time limit such as `"10s"`. The default is 60 s and 2 GB.
         level: A name from `splitbrain list levels`, such as `"serializable"` or `"causal"`.
+        initial: The initial value of every key, such as `0`, or a dictionary with one per key, as with `--initial`.
     """
     chosen: Model | Checker | None = None
     if level is not None:
@@ -47,13 +53,22 @@ def check(
         level = level_named(level)
     if model is not None:
         chosen = model_named(model) if isinstance(model, str) else model_of(model)
-    asked = Asked(chosen, level=level)
+    asked = Asked(chosen, level=level, initial=None if initial is None else _as_json(initial))
     for checked in judge(_given(history, asked), asked, budget_of(budget)):
         if checked.stage.interrupted:
             raise KeyboardInterrupt
         if checked.stage.next != EVIDENCE:  # what the history still is can be asked for
             break
     return _verdict(checked)
+
+
+def _as_json(initial: object) -> str:
+    try:
+        if isinstance(initial, Mapping):
+            return msgspec.json.encode({str(key): to_value(value) for key, value in initial.items()} or None).decode()
+        return msgspec.json.encode(to_value(initial)).decode()
+    except HistoryError:
+        raise mistaken("initial takes a value, or a dictionary with one per key", initial) from None
 
 
 def _given(history: object, asked: Asked) -> str | History:

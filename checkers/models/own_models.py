@@ -25,9 +25,10 @@ def fitted(model: Model, history: History) -> Adapted:
     Jepsen writes `:ok :write 5`, and others `write value=5`. The 5 is no answer if the model uses it as the input, and
     never accepts it as the output.
     """
-    history = with_values(
-        history, lambda it: replace(it, input=in_containers(it.input), output=in_containers(it.output))
-    )
+    if any(isinstance(value, tuple) for value in history.columns.values):
+        history = with_values(
+            history, lambda it: replace(it, input=in_containers(it.input), output=in_containers(it.output))
+        )
     history = _with_whole_clients(model, history)
     if history.reading is None or not history.reading.fields.get("value"):
         return Adapted(model, history)
@@ -39,6 +40,8 @@ def fitted(model: Model, history: History) -> Adapted:
                 meant[f] = None
             elif trial.is_accepted(output=True):
                 meant[f] = True
+    if not meant:
+        return Adapted(model, history)
     notes = (f"{f} only echoes its input, so its result is assumed to be {show(it)}" for f, it in meant.items() if it)
     history = with_values(
         history, lambda it: replace(it, output=meant.get(it.f, it.output)) if it.outcome == "ok" else it
@@ -62,7 +65,7 @@ def _with_whole_clients(model: Model, history: History) -> History:
     The reader gives a client a fresh process after a timeout, which could not release what the client holds.
     """
     clients = history.labels.clients
-    if not clients or not any(_looks_at_process(model, each) for each in history):
+    if not clients or model.beside is Model.beside or not any(_looks_at_process(model, each) for each in history):
         return history
     first: dict[str, int] = {}
     whole = {process: it if isinstance(it, int) else first.setdefault(it, process) for process, it in sorted(clients)}

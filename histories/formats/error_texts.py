@@ -60,12 +60,22 @@ def is_silent_on_key(error: object) -> bool:
 @lru_cache(4096, typed=True)
 def _sense(error: object) -> frozenset[str]:
     """All that the error seems to say. A key may be called `timeout`, so quoted names count last, and paths never."""
-    text = re.sub(_ADDRESS, " ", str(error)[:_LONGEST]) if type(error) in (str, int) else ""
-    return _signs(re.sub(_QUOTED, " ", text)) or _signs(text)
+    text = str(error)[:_LONGEST] if type(error) in (str, int) else ""
+    if not re.search(r"[A-Za-z]{3}|^[45]", text):  # Most values have neither a word nor a status.
+        return frozenset()
+    text = re.sub(_ADDRESS, " ", text)
+    unquoted = re.sub(_QUOTED, " ", text)
+    return _signs(text) if unquoted == text else _signs(unquoted) or _signs(text)
 
 
 def _signs(text: str) -> frozenset[str]:
     status = int(found[1]) if (found := re.search(_STATUS, text)) else 0
+    return _signs_of_words(status, re.sub(r"[0-9]+", "0", text))
+
+
+@lru_cache(4096)
+def _signs_of_words(status: int, text: str) -> frozenset[str]:
+    """Cached, because many texts differ only in their numbers."""
     parts = [_words(part) for part in re.split(r"[:;(){}\[\],]|\.(?=[A-Z])", text)]
 
     def says(form: str) -> bool:

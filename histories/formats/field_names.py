@@ -66,7 +66,7 @@ NAMES: Final[dict[str, str]] = {
     "value": "value val v values data content contents element elem item opvalue operationvalue some",
     "error": "error err exception exc errormessage errmsg reason cause failure "
     "threw thrown raised errno problem rc exit exitcode errcode errorcode",
-    "remark": "msg message level logged note comment comments remark",
+    "remark": "msg message level logged note notes comment comments remark remarks",
     "found": "found exists present hit",
     "swapped": "swapped exchanged applied matched replaced",
     "unknown": "unknown timedout timeout indeterminate ambiguous crashed",

@@ -125,12 +125,29 @@ def _are_parts(value: Any, kind: str) -> bool:
 
 def read_natively(data: bytes, format: str) -> History | None:
     """The history in a file of this format; None if it is not plain, or if anything in it is wrong."""
+    if format == "paired" and _begins_with_named_field(data):
+        return None
     found = plain.read(format, data) if format in ("paired", "events", "jepsen", "elle") else ()
     with suppress(*plain.NOT_PLAIN):
         if found and (read := (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format)):
             history = read[0].with_reading(read[1])
             return history if is_complete(history, data) else None
     return None
+
+
+def _begins_with_named_field(data: bytes) -> bool:
+    """Whether the first record has a field such as `status`. Then `is_complete` would reject the file after a scan."""
+    names: set[str] = set()
+    with suppress(*plain.NOT_PLAIN):
+        names = msgspec.json.decode(data[: data.find(b"\n") + 1], type=dict).keys() - {
+            *_FIELDS["paired"].values(),
+            "node",
+        }
+    if not names:
+        return False
+    from .field_names import HARMLESS, stem, suggested
+
+    return any(stem(name) not in HARMLESS and suggested(name).keys() - {"id", "index", "remark"} for name in names)
 
 
 def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:

@@ -28,11 +28,15 @@ SETS: Final = {"reads": "r", "readset": "r", "writes": "w", "writeset": "w"}
 
 EVENTS: Final = ("invoke", "ok", "fail", "info")
 
+BEGINNING_BYTES: Final = 1 << 16
+
 _Record = dict[str, Any]
 
 
 def with_steps(data: bytes) -> bytes | None:
     """The transactions in a text of JSON, a line each, as the general loader reads them; None if it needs no help."""
+    if not _may_hold_steps(data):
+        return None
     if not re.search(rb"\[\s*\{", data) and re.search(rb'"type"\s*:\s*"(?:invoke|ok)"', data[:1000]):
         return None  # Elle's events
     try:
@@ -58,6 +62,14 @@ def with_steps(data: bytes) -> bytes | None:
 def json_records(data: bytes) -> Iterator[_Record]:
     """The objects in an array, or in lines."""
     return filter(None, _lines(data))
+
+
+def _may_hold_steps(data: bytes) -> bool:
+    """Whether a record has a list of lists or objects, or an early one has `SETS`. This avoids parsing a long file."""
+    first_list = data.find(b"[", max(0, data.find(b"{")))
+    if first_list >= 0 and re.compile(rb"\[\s*[\[{]").search(data, first_list):
+        return True
+    return re.search(rb"(?i)(?:read|write)[ _-]?s", data[:BEGINNING_BYTES]) is not None
 
 
 def _lines(data: bytes) -> Iterator[_Record]:

@@ -108,7 +108,8 @@ def counters_of(columns: RegisterColumns) -> "array[int] | None":
     value_sets = [*enumerate(islice(subsets, MASK_BITS - len(classes)), len(classes))]
     counters = array("Q", [0]) * len(returns)
     for operation in timed_out:
-        shared = sum(1 << bit for bit, values in value_sets if columns.b[operation] in values)
+        changes_value = columns.kind[operation] == WRITE or columns.a[operation] != columns.b[operation]
+        shared = sum(1 << bit for bit, values in value_sets if changes_value and columns.b[operation] in values)
         counters[operation] = 1 << classes.index(class_of[operation]) | shared
     return counters
 

@@ -2,7 +2,7 @@
 
 import re
 from array import array
-from collections.abc import Iterator, Set
+from collections.abc import Iterator, Mapping, Set
 from contextlib import suppress
 from functools import cached_property
 from itertools import chain, count
@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ...column_functions import distinct, kinds, picked, rows_with
+from ...column_functions import among, distinct, kinds, picked, rows_with, scatter
 from ...columns import NEVER, OUTCOMES, Columns
 from ...history import History
 from ...operation import Value, is_of_lock
@@ -160,18 +160,17 @@ def with_meanings(reading: Reading, history: History) -> History:
             elif meaning not in ("value", "previous", COUNT):
                 outputs[each] = done if meaning == "ok" else 0 if meaning in MEANINGS else number(_value(meaning))
         echoes, tells_old_text = words.get(ECHO) == "ok", words.get(ALL) == "previous"
-        for row in answers.rows(f):
+        _replace_cells(new.output, answers.rows(f), outputs, len(old.values))
+        for row in answers.rows(f) if echoes or tells_old_text else among(answers.rows(f), old.output, outcomes.keys()):
             each = old.output[row]
             if echoes and each and values[each] == values[old.input[row]]:
                 new.output[row] = done
-            elif each in outputs:
-                new.output[row] = outputs[each]
             elif each in outcomes:
                 _end(new, row, *outcomes[each])
                 if outcomes[each][0] == "info" and not is_of_lock(kind):
                     new.process[row] = next(fresh)
                     clients[new.process[row]] = clients.get(old.process[row], old.process[row])
-            elif tells_old_text and type(values[each]) is type(values[old.input[row]]) is str:
+            elif tells_old_text and each not in outputs and type(values[each]) is type(values[old.input[row]]) is str:
                 new.output[row] = number(values[each] + values[old.input[row]])
         nothing = {value for (_, value), meaning in meanings.items() if meaning == "null"}
         for row in answers.rows(f, ok=False) if nothing and kind in COMPARING | COUNTING | READING else ():
@@ -182,6 +181,14 @@ def with_meanings(reading: Reading, history: History) -> History:
     if reading.is_for_own_model:  # which may ask who made a call
         history = history.with_labels(replace(history.labels, clients=tuple(clients.items())))
     return history.with_columns(new)
+
+
+def _replace_cells(column: "array[int]", rows: "array[int]", replacements: Mapping[int, int], numbers: int) -> None:
+    """Replace cells in these rows of a column, whose cells are below `numbers`."""
+    table = array("i", [0]) * numbers
+    scatter(table, array("i", replacements), array("i", replacements.values()))
+    rows = among(rows, column, replacements.keys())
+    scatter(column, rows, picked(table, picked(column, rows)))
 
 
 def _end(columns: Columns, row: int, outcome: str, error: int) -> None:

@@ -102,7 +102,7 @@ def _ask_about_options(survey: Survey) -> None:
 def _echoes(survey: Survey, f: str) -> None:
     """`write 5 → 5` repeats its input. A counter may also answer a sum that is equal to its input."""
     kind, said = survey.names[f], survey.said[f]
-    if kind not in CHANGING - {"exchange", "fetch-add"} or types(said - {None}) <= {bool}:
+    if kind not in CHANGING - {"exchange", "fetch-add"} or types(said - {None}) <= {bool} or all(map(is_blank, said)):
         return
     pairs = survey.pairs(f)
     others = {answer for given, answer in pairs if given != answer}
@@ -163,7 +163,8 @@ def _text_before_append(survey: Survey, f: str) -> None:
     """`append "c" → "ab"` answers the old text, as in one of MIT's labs. A few such answers may also be faults."""
     if survey.names[f] != "append" or types(survey.inputs(f)) != {str}:
         return
-    pairs = [(given, said) for given, said in survey.pairs(f) if type(said) is str and survey.is_written(said)]
+    answered = survey.pairs(f) if any(map(survey.is_written, survey.said[f])) else []
+    pairs = [(given, said) for given, said in answered if type(said) is str and survey.is_written(said)]
     old = sum(not said.endswith(given) for given, said in pairs)
     if 2 * old >= len(pairs) > 0 or survey.draft.given_meaning(f, ALL, anywhere=False) == "previous":
         meanings = ["previous"] if old > FEW else ["previous", "value"]
@@ -205,8 +206,17 @@ class _AnswersOf:
         texts = {each for each in self.strange if type(each) is str}
         if "append" not in self.survey.kinds or not texts:
             return texts
-        pieces = {each[:3] for each in self.survey.written if type(each) is str and each}
-        return {each for each in texts if pieces.isdisjoint((each[:1], each[:2], each[:3]))}
+        unexplained = {each[:3] for each in texts} - {""}
+        for piece in self.survey.written:
+            if not unexplained:  # As a rule, the first pieces explain all beginnings.
+                break
+            if type(piece) is str and len(piece) >= 3:
+                unexplained.discard(piece[:3])
+        if not unexplained:
+            return texts & {""}
+        written = self.survey.written
+        unexplained = {each for each in unexplained if each[:1] not in written and each[:2] not in written}
+        return {each for each in texts if not each or each[:3] in unexplained}
 
 
 def _known_texts(answers: _AnswersOf) -> set[Any]:
@@ -258,6 +268,8 @@ def _unused_arguments(survey: Survey, f: str) -> None:
     draft, columns = survey.draft, survey.columns
     takes_none = survey.names[f] in ("read", "get", "dequeue", "pop", "delete") and "transfer" not in survey.kinds
     if not takes_none or not draft.having("input") or draft.is_given("input") or draft.format != "records":
+        return
+    if all(map(is_blank, survey.inputs(f))):
         return
     rows = zip(
         *(map(survey.values.__getitem__, survey.of(f, it)) for it in (columns.input, columns.key, columns.output)),

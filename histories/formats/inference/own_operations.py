@@ -41,6 +41,8 @@ def infer_own_answers(draft: Draft, history: History) -> None:
     lost: list[tuple[str, str]] = []
     for f in draft.names:
         found = answers.distinct(answers.of(f, answers.columns.output))
+        if all(flag != "answers" for flag, _ in draft.options):
+            found = {*filter(is_lost, found - answers.written)}
         for said, value in sorted({ALL: None, **{word(v): v for v in found if type(v) is not tuple}}.items()):
             if given := draft.given_meaning(f, said):
                 draft.answers.setdefault(f, {})[said] = given

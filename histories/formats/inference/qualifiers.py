@@ -1,5 +1,6 @@
 """Finds fields that may change what operations mean: conditions of writes, and the ids of transactions."""
 
+import re
 from collections import defaultdict
 from itertools import groupby
 from typing import Any, Final
@@ -16,6 +17,9 @@ CONDITION: Final = Doubt(
 )
 TRANSACTION: Final = Doubt("a transaction id", "name it with --fields txn=FIELD")
 
+_ANNOTATIONS: Final = words("note notes comment comments remark remarks")
+_CONDITION_WORDS: Final = r"(?i)(?<![a-z])(?:if|unless|only|when|[nx]x|cas|ttl)(?![a-z])|expect|expir|condition|match"
+"""An annotation is no write condition, unless it reads like one: `note="only if absent"`."""
 _LOCKING: Final = words("acquire release")
 
 
@@ -38,6 +42,8 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
     own = field.inputs(changes) | (set() if sample.draft.invocations else field.answers(changes))
     others = field.inputs(sample.present - changes)
     if not own - others or field.name == "logged" or _names_requests(field, changes):
+        return False
+    if field.stem in _ANNOTATIONS and not any(re.search(_CONDITION_WORDS, str(each)) for each in own):
         return False
     writes = [
         each for each in zip(sample.having("key").of(changes), field.of(changes), strict=True) if each[1] is not None

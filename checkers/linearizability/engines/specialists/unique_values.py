@@ -77,7 +77,8 @@ def _by_value(operations: Sequence[Operation]) -> Part | Conflict:
         elif element is None:
             return Conflict("element nobody pushed", (operation,))
         elif operation.precedes(element.push):
-            return Conflict("seen before it was pushed", (operation, element.push))
+            anomaly = "dequeued before it was enqueued" if operation.f == "dequeue" else "seen before it was pushed"
+            return Conflict(anomaly, (operation, element.push))
         elif operation.f == "peek":
             if element.pop is not None and element.pop.precedes(operation):
                 return Conflict("stale peek", (element.push, element.pop, operation))
