@@ -10,6 +10,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from splitbrain.errors import OperationError
+from splitbrain.histories.column_functions import among, distinct, rows_with, scatter
+from splitbrain.histories.columns import OUTCOMES
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
@@ -67,12 +69,24 @@ def _adapted(model: Model, history: History, nothing: tuple[Value, ...]) -> Adap
     ):
         strings = with_other(kv(), name=model.name)
         if None in read and "" not in found + given:
-            empty = with_values(history, lambda each: replace(each, output="") if _found_nothing(each) else each)
-            return Adapted(strings, empty)
+            return Adapted(strings, _with_empty_strings(history))
         if None not in found and "" in nothing:
             return Adapted(strings, history)
     lists = any(isinstance(each, tuple) for each in found)
     return Adapted(with_other(store(nothing, lists=lists), name=model.name), history)
+
+
+def _with_empty_strings(history: History) -> History:
+    """The history in which a get returns "" instead of null."""
+    if not history.is_whole:
+        return with_values(history, lambda each: replace(each, output="") if _found_nothing(each) else each)
+    columns = history.columns
+    gets = rows_with(columns.f, {f for f in distinct(columns.f) if columns.values[f] == "get"})
+    answered = among(gets, columns.outcome, {OUTCOMES.index("ok")})
+    nulls = {number for number, value in enumerate(columns.values) if value is None}
+    output = columns.output[:]
+    scatter(output, among(answered, output, nulls), len(columns.values))
+    return history.with_columns(replace(columns, output=output, values=[*columns.values, ""]))
 
 
 def _found_nothing(operation: Operation) -> bool:

@@ -44,6 +44,6 @@ def test_a_reading_that_lacks_memory_is_not_taken_for_an_impossible_one(monkeypa
     def exhausted(*_):
         raise MemoryError
 
-    monkeypatch.setattr(general_reader, "records_in", exhausted)
+    monkeypatch.setattr(general_reader, "plain_history", exhausted)
     with pytest.raises(MemoryError):
         splitbrain.check(history)

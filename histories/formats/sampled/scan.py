@@ -130,7 +130,7 @@ class Scan:
         """A number for each cell. The field mapping treats cells of one category alike, except as names or statuses."""
         categories = picked(array("i", CellType), array("i", self.types))
         irregular = rows_with(self.types, {CellType.IRREGULAR})
-        numbers: dict[Hashable, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
+        numbers: dict[object, int] = {int: CellType.INTEGER, float: CellType.DECIMAL, str: CellType.STRING}
         found = map(_category, irregular, self.values(irregular))
         scatter(categories, irregular, array("i", [numbers.setdefault(each, len(numbers) + 1) for each in found]))
         return categories
@@ -151,7 +151,7 @@ def row_numbers(count: int) -> "array[int]":
     return rows_with(array("B", [0]) * count, {0})
 
 
-def _category(cell: int, value: Any) -> Hashable:
+def _category(cell: int, value: Any) -> object:
     if is_special(value):
         return cell
     if type(value) is tuple:
