@@ -17,12 +17,20 @@ PAINTED = "new Promise(done => requestAnimationFrame(() => setTimeout(done)))"
 
 
 def capture_all(folder: Path) -> None:
-    """`folder` has a subfolder for each of the transcript sessions `failures` and `campaigns`."""
+    """`folder` has a subfolder for each of the transcript sessions `tutorial`, `failures` and `campaigns`."""
     with sync_playwright() as driver, driver.chromium.launch(executable_path=CHROMIUM) as browser:
         page = browser.new_page(viewport={"width": WIDTH, "height": 900})
         _capture_report(page, folder / "failures/runs")
+        capture_source(page, folder / "tutorial")
         page.goto((folder / "campaigns/runs/stores/index.html").as_uri())
         _capture(page, "campaign", height=680)
+
+
+def capture_source(page: Page, tutorial: Path) -> None:
+    (file,) = tutorial.glob("kv/runs/shrunk/*/report.html")
+    page.goto(file.rename(tutorial / "source.html").as_uri())  # In its run directory, it would show a temporary path.
+    page.locator(".report.ready:visible .event-row", has_text="truncate data").last.click()
+    _capture(page, "source", height=860)
 
 
 def _capture_report(page: Page, runs: Path) -> None:
@@ -56,7 +64,7 @@ def _capture(page: Page, name: str, *, height: int) -> None:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as scratch:
-        for session in ("failures", "campaigns"):
+        for session in ("tutorial", "failures", "campaigns"):
             Path(scratch, session).mkdir()
             current(SESSIONS[session], Path(scratch, session))
         capture_all(Path(scratch))

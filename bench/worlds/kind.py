@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.plan import Plan
@@ -14,9 +14,6 @@ from ..definition.test import Test
 from .abilities import Abilities
 from .provenance import Provenance
 from .world import InspectedWorld, World
-
-if TYPE_CHECKING:
-    from .tracer.lines.recorder import LineRecording
 
 
 @dataclass(frozen=True)
@@ -41,8 +38,8 @@ class Setting:
     """Is told what the start waits for."""
     plan: Plan | None = None
     """For a world that must prepare for some faults before its servers start."""
-    lines: "LineRecording | None" = None
-    """Receives the source lines that simulated servers execute. It requires `trace`."""
+    line_recorder: Callable[[str, Callable[[Path], Path], Callable[[int], int]], Any] | None = None
+    """Creates the recorder of a simulated server's source lines (tracer/lines/recorder.py). It requires `trace`."""
 
 
 @dataclass(frozen=True)

@@ -21,6 +21,7 @@ class Statement(NamedTuple):
     address: int
     file: str
     line: int
+    is_inlined_call: bool = False
 
 
 def statements(path: str, is_wanted: Callable[[str], bool], check_time: Callable[[], None]) -> Iterator[Statement]:
@@ -124,7 +125,7 @@ def _inlined_calls(unit: Any, files: Mapping[int, str], check_time: Callable[[],
         call = _attributes(entry)
         if call.get("DW_AT_call_file") in files and call.get("DW_AT_call_line"):
             address = call.get("DW_AT_entry_pc") or call.get("DW_AT_low_pc") or _first_range(unit, call)
-            yield Statement(address, files[call["DW_AT_call_file"]], call["DW_AT_call_line"])
+            yield Statement(address, files[call["DW_AT_call_file"]], call["DW_AT_call_line"], is_inlined_call=True)
 
 
 def _first_range(unit: Any, call: Mapping[str, Any]) -> int:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from elftools.common.exceptions import DWARFError, ELFError
+from iced_x86 import Decoder, Mnemonic
 
 from splitbrain.reports.traffic.execution import Line, SourceFile, StepKind
 
@@ -27,6 +28,7 @@ _GO_SCHEDULER: Final[dict[str, StepKind]] = {
 """Hits here also re-arm the breakpoints. Otherwise a goroutine that repeats another one's path would be invisible."""
 _NO_CODE: Final = re.compile(r"\s*(//.*)?")
 _UNREADABLE: Final = (OSError, ValueError, LookupError, NotImplementedError, ELFError, DWARFError, struct.error)
+_MAX_PADDING_BYTES: Final = 80
 _INT3: Final = b"\xcc"
 
 
@@ -71,7 +73,8 @@ class LineTables:
             return LineTable(problem=f"{name} has no debug information; build it {flags}")
 
         lines: defaultdict[int, list[Line]] = defaultdict(list)
-        for address, file, number in dwarf.statements(path, is_wanted, self._check_time):
+        for start, file, number, is_inlined_call in dwarf.statements(path, is_wanted, self._check_time):
+            address = _after_padding(elf, start) if is_inlined_call else start
             source = self.project.source(file, path)
             if source is not None and elf.read(address, 1) not in (b"", _INT3):
                 lines[elf.offset_of(address)].append(Line(source, number))
@@ -91,6 +94,12 @@ def _may_have_project_code(path: str) -> bool:
         return False
     with open(path, "rb") as file:
         return file.read(4) == b"\x7fELF"
+
+
+def _after_padding(elf: Elf, address: int) -> int:
+    """An inlined call may start with the padding before a jump target, which never runs."""
+    instructions = Decoder(64, elf.read(address, _MAX_PADDING_BYTES), ip=address)
+    return next((each.ip for each in instructions if each.mnemonic != Mnemonic.NOP), address)
 
 
 def _changed_file(lines: set[Line], program: str) -> SourceFile | None:
