@@ -86,7 +86,6 @@ class StoreAdapter(Database):
         primaries = [each.name for each in site.servers() if self.writes_to in (each.name, each.group)]
         client = StoreClient(site, fallbacks, self.kinds, self._channel, primaries)
         client.reconnects = isinstance(self.client, Process)  # so that the program outlives an unknown outcome
-        client.chooses_server = isinstance(self.client, TcpProtocol)
         return client
 
     def _channel(self, site: Site, subject: Site | None = None) -> Channel:
@@ -121,6 +120,11 @@ class StoreAdapterWithRoles(StoreAdapter):
 def needs_tcp(database: Database) -> bool:
     """Whether the adapter's clients are known to connect over TCP."""
     return isinstance(database, StoreAdapter) and isinstance(database.client, TcpProtocol)
+
+
+def may_contact_any_server(database: Database) -> bool:
+    """Whether a store's requests are sent by the user's class or program, so that `answered_by` is only a guess."""
+    return isinstance(database, StoreAdapter) and not isinstance(database.client, TcpProtocol)
 
 
 def is_sans_io(database: Database) -> TypeGuard[StoreAdapter]:

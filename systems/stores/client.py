@@ -21,8 +21,6 @@ class StoreClient:
     """
 
     reconnects = False
-    chooses_server = True
-    """False if the user's class or program sends the requests. It may contact any server."""
 
     def __init__(
         self,
@@ -32,7 +30,7 @@ class StoreClient:
         open_channel: Callable[[Site], Channel],
         primaries: Sequence[str] = (),
     ) -> None:
-        self._last_tried = site.name
+        self.answered_by = site.name
         self.store_exchanges: list[Exchange] = []
         """The requests and responses of the last operation."""
         self._site = site
@@ -42,11 +40,6 @@ class StoreClient:
         self._open_channel = open_channel
         self._channels: dict[str, Channel] = {}
         self._id = self._sequence = 0
-
-    @property
-    def answered_by(self) -> str:
-        """The server that got the last request. If it is not known, reports use the recorded connections."""
-        return self._last_tried if self.chooses_server else ""
 
     def invoke(self, op: Invocation) -> Value:
         self._id = self._id or op.operation + 1
@@ -75,7 +68,7 @@ class StoreClient:
         """Try each server at most once, and only while the request has certainly had no effect."""
         rejections: list[Rejected] = []
         tried: set[str] = set()
-        waiting = [self._site.name, self._last_tried, *self._fallbacks]
+        waiting = [self._site.name, self.answered_by, *self._fallbacks]
         if self._primaries and kind != "read":
             waiting = [name for name in (*waiting, *self._primaries) if name in self._primaries]
         while waiting:
@@ -83,7 +76,7 @@ class StoreClient:
             if name in tried:
                 continue
             tried.add(name)
-            self._last_tried = name
+            self.answered_by = name
             try:
                 return self._send(self._channel(name), kind, arguments)
             except Unreachable:
@@ -93,7 +86,7 @@ class StoreClient:
                 rejections.append(rejection)
                 if rejection.hint:
                     waiting.insert(0, rejection.hint)
-        self._last_tried = self._site.name
+        self.answered_by = self._site.name
         raise Refused(str(rejections[0]) + ("; no other server accepted it" if len(tried) > 1 else ""))
 
     def close(self) -> None:

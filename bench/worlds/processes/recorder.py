@@ -27,9 +27,13 @@ _STAMP: Final = re.compile(
 
 
 class Recorder:
-    """Clients call `sent` and `timed`. Observers call `role`, each from its own thread."""
+    """Clients call `sent` and `timed`. Observers call `role`, each from its own thread.
 
-    def __init__(self, clock: RunClock) -> None:
+    With `ignores_servers`, the servers that clients name are not recorded. Reports then use the recorded connections.
+    """
+
+    def __init__(self, clock: RunClock, *, ignores_servers: bool = False) -> None:
+        self._ignores_servers = ignores_servers
         self.spans: dict[int, tuple[int, int]] = {}
         """When the adapter was called for each operation that was answered, and when it returned."""
         self._program_exits: list[str] = []
@@ -41,7 +45,7 @@ class Recorder:
 
     def sent(self, operation: int, server: str) -> None:
         """Note the server of an operation; "" if the client has not said which it is."""
-        self._asked[operation] = server
+        self._asked[operation] = "" if self._ignores_servers else server
 
     def timed(self, operation: int, started: int, ended: int) -> None:
         """Note a worker's times for an operation, by the machine's monotonic clock."""

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 from store_clients import ADDRESSES, Client
 
-from splitbrain import Command, ContractError, Http, Lines, Redis, Refused, Site, Unknown
+from splitbrain import Command, ContractError, Http, Lines, Redis, Refused, Site, Unknown, store
+from splitbrain.systems.stores.adapter import may_contact_any_server
 
 HTTP = Http(write="PUT /kv/{key} {value}", read="GET /kv/{key}", not_leader=409)
 LINES = Lines(write="set {key} {value}", read="get {key}", missing="none", not_leader="follower")
@@ -269,6 +270,7 @@ def test_client_class() -> None:
 
     client = Client(Own, None)
     assert [client("read"), client("write", 1)] == [3, Unknown]
-    assert client.connection.answered_by == "", "the class may have contacted any server"
+    assert may_contact_any_server(store("server", port=7000, client=Own).database)
+    assert not may_contact_any_server(store("server", port=7000, client=Redis()).database)
     with pytest.raises(ContractError, match="append returned False"):
         client("append", "1 ")
