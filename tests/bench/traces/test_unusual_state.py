@@ -3,6 +3,7 @@
 import collections
 import dataclasses
 import enum
+import types
 import weakref
 
 import forgetful_nodes
@@ -11,7 +12,9 @@ import numpy as np
 import pytest
 
 from splitbrain import run
+from splitbrain.bench.worlds.services.machine.memory import data_of
 from splitbrain.reports.trace.storage import read_trace
+from splitbrain.reports.trace.values import encode
 
 
 @dataclasses.dataclass(slots=True, eq=False)
@@ -58,3 +61,12 @@ def test_the_other_attributes_are_still_traced(state, tmp_path, monkeypatch):
     changed = {change.path[1] for event in read_trace(result.directory).events for change in event.changes}
     assert changed >= {".data", ".extra"}
     assert result.report.is_file()
+
+
+@pytest.mark.parametrize("state", STATES)
+def test_the_other_variables_of_a_service_are_still_copied(state):
+    module = types.ModuleType(__name__)
+    shared = [1]
+    module.store = {"extra": STATES[state](), "log": shared, "alias": shared}
+    copy = encode(data_of({__name__: module}, None))[".store"]
+    assert copy[".log"] == copy[".alias"] == [1]

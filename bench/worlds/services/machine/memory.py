@@ -4,11 +4,13 @@ It looks at the globals of the program's modules and at the variables of `main`,
 """
 
 import re
-from collections import deque
+from collections import UserDict, deque
 from collections.abc import Iterator, Mapping
 from enum import Enum
 from types import ModuleType
 from typing import Any, Final
+
+from splitbrain.reports.trace.values import unavailable
 
 DEEPEST: Final = 8
 """How far inside data is looked for."""
@@ -25,7 +27,7 @@ def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
     for space in (*map(vars, modules.values()), *_at_hand(main, own)):
         for name, value in space.items():
             if not name.startswith("__"):
-                copied = _copy(value, own, seen, DEEPEST)
+                copied = _copy(value, own, seen, ())
                 if copied is not _LEFT_OUT:
                     found[name] = copied
     return found
@@ -42,15 +44,29 @@ def _at_hand(coroutine: Any, own: frozenset[str]) -> Iterator[Mapping[str, Any]]
 _LEFT_OUT: Final = object()
 
 
-def _copy(value: Any, own: frozenset[str], seen: set[int], depth: int) -> object:
-    if isinstance(value, _PLAIN):
+def _copy(value: Any, own: frozenset[str], seen: set[int], ancestors: tuple[int, ...]) -> object:
+    if issubclass(type(value), _PLAIN):
         return _DIRECTORY.sub("…/", value) if type(value) is str and "/splitbrain-" in value else value
-    if not depth or id(value) in seen or isinstance(value, type):
+    if len(ancestors) == DEEPEST or id(value) in seen or issubclass(type(value), type):
         return _LEFT_OUT
-    if isinstance(value, Mapping):
+    if id(value) in ancestors:  # Copying a cycle again could take exponential time.
+        seen.update(ancestors[ancestors.index(id(value)) :])
+        return _LEFT_OUT
+    try:
+        return _copy_parts(value, own, seen, (*ancestors, id(value)))
+    except Exception:  # The user's methods can raise anything, and so does `isinstance` for a dead proxy.
+        return unavailable(value)
+
+
+def _copy_parts(value: Any, own: frozenset[str], seen: set[int], ancestors: tuple[int, ...]) -> object:
+    if isinstance(value, UserDict):  # Its `__getitem__` may change it, as in an LRU cache.
+        value = value.data
+    if isinstance(value, dict):
+        items = [*dict.items(value)]
+    elif isinstance(value, Mapping) and type(value).__module__ not in own:
         items = [*value.items()]
     elif isinstance(value, list | tuple | deque):
-        parts = tuple(part for each in value if (part := _copy(each, own, seen, depth - 1)) is not _LEFT_OUT)
+        parts = tuple(part for each in value if (part := _copy(each, own, seen, ancestors)) is not _LEFT_OUT)
         return parts if parts or not value else _LEFT_OUT
     elif isinstance(value, set | frozenset):
         plain = frozenset(each for each in value if isinstance(each, _PLAIN))
@@ -60,7 +76,7 @@ def _copy(value: Any, own: frozenset[str], seen: set[int], depth: int) -> object
         items = [*_attributes(value)]
     else:
         return _LEFT_OUT
-    copies = ((name, _copy(each, own, seen, depth - 1)) for name, each in items)
+    copies = ((name, _copy(each, own, seen, ancestors)) for name, each in items)
     kept = {name: copied for name, copied in copies if copied is not _LEFT_OUT}
     return kept if kept or not items else _LEFT_OUT
 
