@@ -18,6 +18,7 @@ from ..definition import catalogue
 from ..definition.own_files import is_in_project
 from ..definition.project import project_root
 from ..directories.directory import read_recorded
+from ..directories.names import SMALLEST, TEST
 from .recorded_runs import original_directory
 
 
@@ -28,6 +29,11 @@ def inspecting(directory: Path) -> AbstractContextManager[None]:
 
 def is_foreign(directory: Path) -> bool:
     """Decide without importing the run's code. Raises RunDirectoryError if its test cannot be read."""
+    shrunk = directory / SMALLEST
+    return _names_foreign_code(directory) or ((shrunk / TEST).exists() and _names_foreign_code(shrunk))
+
+
+def _names_foreign_code(directory: Path) -> bool:
     with catalogue.without_loading():
         recorded = read_recorded(directory)
     test, provenance = recorded.test, recorded.provenance

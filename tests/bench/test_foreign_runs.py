@@ -76,17 +76,21 @@ def test_only_replay_imports_another_projects_code(tmp_path, absolute):
         ({"binaries": [["node", "sh -c true"]]}, {}, True),
     ],
 )
-def test_a_run_is_foreign_if_it_names_outside_code(tmp_path, monkeypatch, test, provenance, foreign):
+@pytest.mark.parametrize("part", [".", "smallest"])
+def test_a_run_is_foreign_if_it_names_outside_code(tmp_path, monkeypatch, part, test, provenance, foreign):
     project = tmp_path / "project"
     run = project / "download" / "run"
-    run.mkdir(parents=True)
+    (run / part).mkdir(parents=True)
     for file in (project / "kv.py", project / "download" / "other.py", tmp_path / "outside.py"):
         file.touch()
     stored = {
-        "test": {"system": "raft", "workload": "register", "seed": 1, **test},
-        "provenance": {"splitbrain": "0.8.0", "python": "3.11", "commits": {}, "dependencies": {}, **provenance},
+        "test": {"system": "raft", "workload": "register", "seed": 1},
+        "provenance": {"splitbrain": "0.8.0", "python": "3.11", "commits": {}, "dependencies": {}},
     }
     (run / "test.json").write_text(json.dumps(stored))
+    stored["test"] |= test
+    stored["provenance"] |= provenance
+    (run / part / "test.json").write_text(json.dumps(stored))
     monkeypatch.chdir(project)
     monkeypatch.delenv("PYTHONPATH", raising=False)
     assert is_foreign(run) == foreign
