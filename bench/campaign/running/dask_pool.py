@@ -202,7 +202,7 @@ class Cluster:
         """Send the worker's next ping, or handle the response or timeout of its last one."""
         elapsed = time.monotonic() - worker.pinged_at
         if worker.ping is None:
-            if elapsed > PING_INTERVAL_SECONDS and not worker.refusal:
+            if elapsed > PING_INTERVAL_SECONDS and self._is_needed(worker):
                 worker.ping = start_call(self._client, worker.address, dask_worker.ping)
                 worker.pinged_at = time.monotonic()
         elif worker.ping.done():
@@ -211,10 +211,14 @@ class Cluster:
                 self._mark_frozen(worker)
             elif error is not None:
                 self._exclude(worker, worker.address, f"it {_not_installed(error)}")
-            elif worker.state in ("joined", "frozen"):
+            elif worker.state in ("joined", "frozen") and not worker.refusal:
                 self._submit_setup(worker)
         elif elapsed > WORKER_TIMEOUT_SECONDS:
             self._mark_frozen(worker)
+
+    def _is_needed(self, worker: _Worker) -> bool:
+        """An excluded worker may still be running batches in its other threads."""
+        return not worker.refusal or any(task.worker is worker for task in self._running.values())
 
     def _mark_frozen(self, worker: _Worker) -> None:
         if worker.state != "frozen":

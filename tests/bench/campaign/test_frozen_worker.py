@@ -3,13 +3,19 @@
 import json
 import signal
 import subprocess
+from concurrent.futures import Future
+from unittest.mock import Mock
 
 import pytest
 from dask_cluster import dask_cluster, wait_until
 from kv_project import COMMAND
 
-from splitbrain import UsageError
+from splitbrain import Test, UsageError
+from splitbrain.bench.campaign.running import dask_pool
+from splitbrain.bench.campaign.running.batches import Batch
 from splitbrain.bench.campaign.running.dask_calls import connect
+from splitbrain.bench.campaign.running.job import Job
+from splitbrain.bench.worlds.bundle import bundle_of
 
 pytest.importorskip("distributed")
 pytestmark = pytest.mark.slow
@@ -55,3 +61,18 @@ def test_the_healthy_worker_runs_every_seed_once(tmp_path):
 def test_a_tls_address_without_certificates_is_bad_input():
     with pytest.raises(UsageError, match="TLS"):
         connect("tls://127.0.0.1:0")
+
+
+def test_the_last_batch_of_an_excluded_worker_is_rescheduled_if_it_freezes(monkeypatch):
+    monkeypatch.setattr(dask_pool, "connect", lambda _: Mock(status="running", nthreads=lambda **_: {}))
+    monkeypatch.setattr(dask_pool, "setup_of", lambda *_: None)
+    monkeypatch.setattr(dask_pool, "start_call", lambda *_: Future())
+    monkeypatch.setattr(dask_pool, "WORKER_TIMEOUT_SECONDS", -1)
+    job = Job(test=Test("ping_pong", seed=1))
+    cluster = dask_pool.Cluster("scheduler", Mock(), [job], bundle_of([job.test]), 0)
+    worker = dask_pool._Worker("worker", threads=2, state="ready", refusal="kv.py has changed")
+    cluster._submit_batch(worker, Batch([job]))
+
+    cluster._monitor(worker)  # This sends a ping,
+    cluster._monitor(worker)  # which times out.
+    assert [batch.jobs for batch in cluster._queue.batches] == [[job]]
