@@ -10,6 +10,7 @@ from splitbrain.checkers.verdict import Dependency, Evidence, Validity, Verdict
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load
+from splitbrain.histories.value import to_value
 from splitbrain.reports.judged_run import JudgedRun
 from splitbrain.reports.trace.storage import read_trace
 
@@ -28,7 +29,7 @@ def read_run(directory: Path) -> JudgedRun:
     operations = {operation.index: operation for operation in history.operations}
     try:
         verdicts = [verdict.restored(operations) for verdict in results.verdicts]
-    except KeyError:
+    except (KeyError, TypeError):
         raise RunDirectoryError(damaged) from None
     return JudgedRun(record, history, verdicts, read_servers(directory), read_trace(directory))
 
@@ -40,13 +41,15 @@ class _Operation(msgspec.Struct):
 class _Evidence(msgspec.Struct):
     """The fields of `Evidence` that identify and describe a counterexample."""
 
-    key: str | int | float | bool | tuple[Any, ...] | None
+    key: Any
     operations: list[_Operation]
     anomaly: str
     culprit: int
     optional: frozenset[int] = frozenset()
     context: frozenset[int] = frozenset()
     cut: int | None = None
+    relaxed: tuple[dict[str, Any], ...] = ()
+    elements: list[Any] | None = None
     states: tuple[str, ...] = ()
     answers: tuple[str, ...] = ()
     sentences: tuple[str, ...] = ()
@@ -56,6 +59,10 @@ class _Evidence(msgspec.Struct):
     def restored(self, operations: Mapping[int, Operation]) -> Evidence:
         fields = msgspec.structs.asdict(self)
         fields["operations"] = tuple(operations[each.index] for each in self.operations)
+        fields["relaxed"] = tuple(
+            Operation(**{name: to_value(value) for name, value in each.items()}) for each in self.relaxed
+        )
+        fields["key"], fields["elements"] = to_value(self.key), to_value(self.elements)
         return Evidence(**fields)
 
 

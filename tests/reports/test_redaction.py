@@ -1,5 +1,6 @@
 """A redacted report has no source code, state, logs or error messages, neither visible nor in its packed data."""
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from traced import needs_tracer
 
 from splitbrain import run
 from splitbrain.bench.cli import main
+from splitbrain.bench.directories.stored_run import read_run
 from splitbrain.reports.origin import Origin
 from splitbrain.reports.record import Crash, Finding, Liveness
 from splitbrain.reports.trace.schema import Event, Message
@@ -122,3 +124,15 @@ def test_show_writes_a_copy_and_refuses_a_damaged_run(tmp_path: Path, monkeypatc
     (report.parent / "results.json").write_text("{")
     assert main.run(command) == 254
     assert not copy.exists()
+
+
+def test_a_stored_counterexample_keeps_its_relaxed_operations(tmp_path):
+    result = run("forgetful_nodes:system", tmp_path / "run", seed=1, faults="none", operations=40, trials=False)
+    results = json.loads((result.directory / "results.json").read_text())
+    stored = results["verdicts"][0]["evidence"][0]
+    stored |= {"relaxed": [stored["operations"][0] | {"input": [["r", 1]]}], "elements": [[1, 2]]}
+    (result.directory / "results.json").write_text(json.dumps(results))
+
+    evidence = redacted(read_run(result.directory)).verdicts[0].evidence[0]
+    assert [operation.input for operation in evidence.relaxed] == [(("r", 1),)]
+    assert evidence.elements == ((1, 2),)
