@@ -14,8 +14,9 @@ from ...traffic.observations import FileCall
 from ...traffic.transfer import Transfer
 from ...violation import Violation
 from ...words import NO_CONNECTION, clipped, encodable, printable
+from ..effects import file_text
 from ..history_events import completion_event, crash_event, finding_event, invocation_event, nemesis_event
-from ..rows import file_text, message_text, row_of
+from ..rows import message_text, row_of
 from ..schema import FORMAT, Event, Field, Key, Message, Node, Send, Trace, Window
 from . import refs
 from .code.activities import Activity
