@@ -1,6 +1,7 @@
 """Limits the time of the repeats that follow a failure."""
 
 import os
+import sys
 from contextlib import suppress
 from math import inf
 from pathlib import Path
@@ -58,6 +59,8 @@ class Allowance:
 
 def living_time() -> float:
     """The CPU seconds of this process and its descendants. On Linux, those that still run count too."""
+    if sys.platform != "linux":  # Wine has a /proc too, with other process ids.
+        return processor_time()
     return processor_time() + _time_of_children(os.getpid())
 
 
