@@ -98,6 +98,8 @@ ALONE = 1 / 2
 """The share of runs with the pattern `leaders` in which nothing else disturbs it."""
 LATE_ANSWERS = 2 / 5
 """The share of a database's schedules that consist of the pattern `late-answers`."""
+LATE_ANSWERS_WITHOUT_FAILOVER = 1 / 5
+"""That share for a store with `failover=0`. No other default fault holds responses or shortens client timeouts."""
 DEPOSING = ("leaders", "moving", "late", *KILLS)
 """The further families and patterns that take leaders away."""
 UNSYNCED = (100 * MILLISECOND, 2000 * MILLISECOND)
@@ -246,8 +248,6 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
     root = random.getrandbits(64)
     sources = {name: Random(f"{root} {name}") for name in further}
     late = sources.pop("late-answers", None)
-    if swarm and classic and run.version >= 7 and run.model.foreign and run.model.failover == 0:
-        late = None  # It would spend the whole schedule waiting for a new leader.
     if swarm and classic:
         sources = {name: source for name, source in sources.items() if source.random() < SHARES.get(name, FURTHER)}
         if "leaders" in sources and sources["leaders"].random() < ALONE:
@@ -255,13 +255,18 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
     # `late-answers` needs a leader that no other fault deposes. Simulated runs are many, so it joins the calm ones.
     if late is not None and len(run.groups) > 1:
         calm = sources.keys().isdisjoint(DEPOSING) and all(fault.family.startswith("messages.") for fault in drawn)
-        if swarm and run.model.foreign and late.random() < LATE_ANSWERS:
+        if swarm and run.model.foreign and late.random() < _late_answers_share(run):
             sources, drawn = {"late-answers": late}, []
         elif calm or not swarm:
             sources["late-answers"] = late
     for name, source in sources.items():
         drawn += _further(run, name, run.first + len(drawn), source)
     return drawn
+
+
+def _late_answers_share(run: Run) -> float:
+    is_store_without_failover = run.model.failover == 0 and not run.model.application
+    return LATE_ANSWERS_WITHOUT_FAILOVER if run.version >= 7 and is_store_without_failover else LATE_ANSWERS
 
 
 def _with_each_family(run: Run, names: Sequence[str], random: Random) -> list[Fault]:

@@ -29,9 +29,10 @@ def test_a_store_gets_resets_and_both_kinds_of_partition(options: dict[str, Any]
     assert generated(**options) >= {("partition", True), ("partition", False), ("packets.reset", False)}
 
 
-def test_a_store_without_failover_does_not_wait_for_a_new_leader(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_store_without_failover_keeps_all_its_fault_families(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(TEMPLATES / "store")
-    assert ("links.hold", False) in generated(system="kvstore:system", planner=6) - generated(system="kvstore:system")
+    earlier = generated(system="kvstore:system", planner=6)
+    assert generated(system="kvstore:system") >= earlier >= {("links.hold", False), ("clients.timeout", False)}
 
 
 def test_named_faults_get_no_resets() -> None:
