@@ -397,12 +397,15 @@ class System:
     world: str | None = None
 
     def __post_init__(self) -> None:
-        """Take a single workload. Raises UsageError for a fault model or monitors that are none."""
+        """Accept a single workload or option value. Raises UsageError for an invalid fault model or monitor."""
         given: Any = self.workloads
         workloads = (given,) if isinstance(given, str) else tuple(given) if isinstance(given, Iterable) else (given,)
         if not all(isinstance(each, str) for each in workloads):
             raise mistaken("`workloads` must be names, such as 'register', or 'my_module:workload' for your own", given)
         object.__setattr__(self, "workloads", workloads)
+        declared: dict[str, Any] = dict(self.options or {})
+        options = {name: (values,) if isinstance(values, str) else values for name, values in declared.items()}
+        object.__setattr__(self, "options", options)
         if not isinstance(self.fault_model, FaultModel):
             raise mistaken("System.fault_model must be a splitbrain.FaultModel", self.fault_model)
         for monitor in self.monitors:

@@ -22,7 +22,7 @@ from splitbrain.histories.history import History
 from splitbrain.reports.responses import response_lines
 from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
 from splitbrain.systems.database import READS, Database
-from splitbrain.systems.stores.adapter import StoreAdapter
+from splitbrain.systems.stores.adapter import StoreAdapter, has_process_client
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.system import System
 
@@ -45,9 +45,15 @@ OF_MISSING_KEY: Final = "of a missing key"
 DECLARE_RESPONSES: Final = (
     "Check the requests and the servers' logs. Declare an unrecognized response in the client as `ok` (a write "
     "succeeded), `value` (where a read's value is), `missing` (no such key) or `not_leader` (a definite rejection)."
-    "\n  If a response is incomplete or late, raise --timeout, or pass `keep_alive=False` (a server takes one "
+)
+CONNECTION_ADVICE: Final = (
+    "If a response is incomplete or late, raise --timeout, or pass `keep_alive=False` (a server takes one "
     "connection at a time), `until` (how a line ends) or `writes_to` (replicas ignore writes)."
     "\n  TLS, a login such as Redis AUTH, and several commands per request need your own client class"
+)
+PROCESS_ADVICE: Final = (
+    "The client program must keep reading requests, print one response line for each, and flush its standard output. "
+    "If it needs more time, raise --timeout"
 )
 ACCEPTED_ADVICE: Final = "HTTP 202 does not promise that the write was applied. If your store does, pass ok=202."
 READ_BACK_ADVICE: Final = (
@@ -112,7 +118,8 @@ def warm_up(
         return None
     per_kind = stated or OTHER_KINDS
     if isinstance(system.database, StoreAdapter):
-        return StoreWarmUp(test, workload, calls.probes, promised, patience, per_kind, exchanges)
+        advice = PROCESS_ADVICE if has_process_client(system.database) else CONNECTION_ADVICE
+        return StoreWarmUp(test, workload, calls.probes, promised, patience, per_kind, exchanges, advice)
     return EachKind(test, workload, calls.probes, promised, patience, per_kind)
 
 
@@ -324,10 +331,12 @@ class StoreWarmUp(EachKind):
         patience: int,
         per_kind: int,
         exchanges: Sequence[Exchange],
+        client_advice: str,
     ) -> None:
         super().__init__(test, workload, probes, promised, patience, per_kind)
         self._test = test
         self._exchanges = exchanges
+        self._client_advice = client_advice
 
     def _pause(self, now: int) -> int:
         """Backs off, so that a wrong declaration costs a few hundred requests instead of thousands."""
@@ -405,7 +414,7 @@ class StoreWarmUp(EachKind):
         if errors:
             has_202 = any(each.status == HTTPStatus.ACCEPTED and each.meaning == "unknown" for each in self._exchanges)
             advice = (ACCEPTED_ADVICE, DECLARE_RESPONSES) if has_202 else (DECLARE_RESPONSES,)
-            lines = "before any fault, these requests failed:", *errors.values(), *advice
+            lines = "before any fault, these requests failed:", *errors.values(), *advice, self._client_advice
             self.problem = "\n  ".join(lines)
 
     def _reads_missing_key(self, read: Request) -> Coroutine[Request, Completion, bool]:

@@ -122,6 +122,11 @@ def needs_tcp(database: Database) -> bool:
     return isinstance(database, StoreAdapter) and isinstance(database.client, TcpProtocol)
 
 
+def has_process_client(database: Database) -> bool:
+    """Whether a store is tested through its client library, which chooses the servers itself."""
+    return isinstance(database, StoreAdapter) and isinstance(database.client, Process)
+
+
 def may_contact_any_server(database: Database) -> bool:
     """Whether a store's requests are sent by the user's class or program, so that `answered_by` is only a guess."""
     return isinstance(database, StoreAdapter) and not isinstance(database.client, TcpProtocol)

@@ -5,7 +5,6 @@ import selectors
 import sys
 import time
 from collections.abc import Sequence
-from contextlib import suppress
 from subprocess import PIPE, Popen, TimeoutExpired
 from typing import Final
 
@@ -58,7 +57,9 @@ class _Program:
         assert process.stdin is not None
         assert process.stdout is not None
         assert process.stderr is not None
-        self._stdin = process.stdin
+        self._stdin = process.stdin.fileno()
+        os.set_blocking(self._stdin, False)
+        self._unsent = b""
         self._pipes = selectors.PollSelector()
         self._pipes.register(process.stdout, selectors.EVENT_READ, self._take_stdout)
         self._pipes.register(process.stderr, selectors.EVENT_READ, self._take_stderr)
@@ -71,31 +72,45 @@ class _Program:
     def ask(self, request: str, seconds: float) -> str:
         """Return the response. Raises Unknown if the program exits or does not respond in time."""
         deadline = time.monotonic() + seconds
-        self._read(0)
+        self._poll(0)
         self._require_no_response()
-        with suppress(BrokenPipeError):  # Its output will say why it has ended.
-            self._stdin.write(f"{request}\n".encode())
-            self._stdin.flush()
+        if not self._unsent:
+            self._pipes.register(self._stdin, selectors.EVENT_WRITE)
+        self._unsent += f"{request}\n".encode()
+        self._send()
         while not self._responses:
             seconds_left = deadline - time.monotonic()
             if seconds_left <= 0 or not self._pipes.get_map():
                 raise self._failure(request, max(0, seconds_left))
-            self._read(seconds_left)
+            self._poll(seconds_left)
         response = self._responses.pop(0)
         self._require_no_response()
         self._last_line = self._errors = b""
         return response
 
     def kill(self) -> None:
-        with suppress(BrokenPipeError), self._process:
+        with self._process:
             self._process.kill()
 
-    def _read(self, seconds: float) -> None:
+    def _poll(self, seconds: float) -> None:
         for pipe, _ in self._pipes.select(seconds):
-            if data := os.read(pipe.fd, CHUNK):
+            if pipe.fd == self._stdin:
+                self._send()
+            elif data := os.read(pipe.fd, CHUNK):
                 pipe.data(data)
             else:
                 self._pipes.unregister(pipe.fd)
+
+    def _send(self) -> None:
+        """Never blocks: a large request fills the pipe, and the program may be waiting for its output to be read."""
+        try:
+            self._unsent = self._unsent[os.write(self._stdin, self._unsent) :]
+        except BlockingIOError:
+            return
+        except BrokenPipeError:  # Its output will say why it has ended.
+            self._unsent = b""
+        if not self._unsent:
+            self._pipes.unregister(self._stdin)
 
     def _take_stdout(self, data: bytes) -> None:
         """The marker may be in the middle of a line, because a library's output need not end with a newline."""

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from traced import needs_namespaces, needs_tracer
 
-from splitbrain import ContractError, Fault, Group, Lines, Process, RunResult, run, store
+from splitbrain import ContractError, Fault, Group, Lines, Process, RunResult, UsageError, run, store
 
 pytestmark = [needs_tracer, pytest.mark.slow]
 
@@ -41,6 +41,10 @@ on_unix = store(f"{PROGRAM} unix:{{endpoint}}", servers=1, client=CLERK, port=70
 on_udp = single(f"{PROGRAM} udp:{{endpoint}}", replace(CLERK, command=f"{PROGRAM} - udp:{{endpoint}}"))
 udp_with_tcp_client = single(f"{PROGRAM} udp:{{endpoint}}", LINES)
 udp_before_tcp = single(f"sh -c '{PROGRAM} udp:{{endpoint}} & sleep 1; {PROGRAM} tcp:{{endpoint}}'", CLERK)
+silent_client = single(f"{PROGRAM} tcp:{{endpoint}}", replace(CLERK, command="sed d"))
+asks_first_server = store(
+    f"{PROGRAM} tcp:{{endpoint}}", servers=2, client=replace(CLERK, command=f"{PROGRAM} - tcp:{{first}}"), **COMMON
+)
 crashing_client = single(
     f"{PROGRAM} tcp:{{endpoint}}",
     replace(CLERK, command=f"sh -c 'sed -u 12q | {CLERK.command}; echo nil map >&2; exit 2'"),
@@ -81,6 +85,18 @@ def test_the_error_output_of_a_client_that_exits_is_a_warning() -> None:
     result = run_store("crashing_client")
     assert result.grade == "valid"
     assert any("exited with code 2" in each and "nil map" in each for each in result.record.warnings)
+
+
+def test_a_silent_client_is_told_to_flush_its_output() -> None:
+    with pytest.raises(UsageError, match="flush its standard output") as raised:
+        run_store("silent_client")
+    assert "keep_alive" not in str(raised.value)
+
+
+def test_a_client_library_need_not_read_from_every_server() -> None:
+    result = run_store("asks_first_server")
+    assert result.grade == "valid"
+    assert not any("reads went to" in each for each in result.record.warnings)
 
 
 def test_peers_that_bypass_the_network_get_a_warning() -> None:

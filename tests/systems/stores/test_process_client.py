@@ -35,6 +35,11 @@ def test_stray_output_is_not_a_response(noise: str, start: Start) -> None:
     assert [client("read") for _ in range(3)] == [1, 2, 3]
 
 
+def test_a_large_request_does_not_deadlock_with_stray_output(start: Start) -> None:
+    client = start("echo @response OK; seq 100000")
+    assert [client("write", 1, key) for key in ("x", "x" * 100_000)] == [None, None]
+
+
 def test_stray_output_is_logged(start: Start, capsys: pytest.CaptureFixture[str]) -> None:
     assert start("echo retrying; echo @response")("read") is None
     assert capsys.readouterr().err == "retrying\n"
@@ -77,6 +82,10 @@ def test_a_missing_program_is_named() -> None:
 def test_a_malformed_declaration_is_refused(wrong: dict[str, str]) -> None:
     with pytest.raises(UsageError):
         store("kvd", port=7000, client=replace(PROCESS, **wrong))
+
+
+def test_a_single_option_value_is_not_split_into_characters() -> None:
+    assert store("kvd {sync}", port=7000, client=PROCESS, options={"sync": "always"}).options == {"sync": ("always",)}
 
 
 def test_the_default_timeout_leaves_room_for_retries() -> None:
