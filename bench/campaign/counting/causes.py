@@ -147,10 +147,10 @@ def belongs_to(part: Part, others: Sequence[Part]) -> bool:
     """
     if _must_agree(part.group) != _must_agree(others[0].group):
         return False
-    if part.group.symptom.place:
-        return True  # They have the same place.
     if {LOST, STALE} <= {each.group.symptom.origin.reason for each in (part, *others)}:
         return False  # A lost write must not hide behind a stale read.
+    if part.group.symptom.place:
+        return True  # They have the same place.
     if part.explanation.needs is None:
         return any(_show_same_anomaly(part, other) for other in others)
     return _end_alike(part, others[0])

@@ -238,7 +238,7 @@ def test_the_swarm_can_be_joined_by_power():
 
 def test_causes_are_grouped_by_their_place():
     tally = Tally()
-    for cause, site in (("stale read", "a"), ("lost write", "a"), ("stale read", "b")):
+    for cause, site in (("stale read", "a"), ("value nobody wrote", "a"), ("stale read", "b")):
         row = without_result(JOB, "invalid", "")
         tally.add(
             replace(row, cause=f"linearizable: {cause}", found_by=("linearizable",), sites=RunSites(blamed=(site,)))

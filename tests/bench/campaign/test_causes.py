@@ -25,6 +25,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.directories.directory import Results
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.record import Finding, Liveness, RunRecord, Size
+from splitbrain.reports.sites import RunSites
 from splitbrain.reports.story import Event, Story
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.violation import Violation
@@ -168,3 +169,12 @@ def test_each_cause_has_a_shrunk_run(
     failures = [case.findtext("failure") for case in ElementTree.parse("junit.xml").iter("testcase")]
     assert len(failures) == 2
     assert all("\n> " in text and Path(text.partition("Report: ")[2]).is_file() for text in failures)
+
+
+@pytest.mark.parametrize(("known", "failures"), [((), 3), (("stale read",), 1)])
+def test_a_loss_stays_apart_from_stale_reads_at_the_same_crash_point(known, failures) -> None:
+    tally = Tally(known=known)
+    for cause in (STALE, STALE_CAS, LOST):
+        tally.add(failed(cause, sites=RunSites(blamed=("before sync log",))))
+    groups = {cause.name: cause.count for cause in causes_of(tally, lambda row: None)}
+    assert (groups, tally.failures) == ({"stale read": 2, "lost write": 1}, failures)
