@@ -53,11 +53,13 @@ def with_final_reads(
         final_reads = [each for each in reads if each.invoked >= recovered_at]
         for write, missing in _missed_writes(final_reads, operations).items():
             is_everywhere = len(servers) == 1 or {asked.get(each.index) for each in missing} >= set(servers)
-            later = (each for each in reads if not each.precedes(missing[0]))
-            if is_everywhere and not any(mentions(each.output, written(write)) for each in later):
-                if write in evidence.operations:
-                    return replace(evidence, anomaly=LOST)
-                return evidence_of_loss(model, operations, (write, missing[0]), Deadline(Budget())) or evidence
+            later = (shown(each) for each in operations if not each.precedes(missing[0]))
+            if is_everywhere and not any(mentions(found.value, written(write)) for found in later if found):
+                # The model must confirm this, because a value is also absent after a delete.
+                loss = evidence_of_loss(model, operations, (write, missing[0]), Deadline(Budget()))
+                if loss is None or loss.anomaly != LOST:
+                    return evidence
+                return replace(evidence, anomaly=LOST) if write in evidence.operations else loss
         return evidence
 
     return _with_verdicts(judged, (_renamed(each, partial(lost, models.get(each.checker))) for each in judged.verdicts))

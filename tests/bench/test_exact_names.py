@@ -243,3 +243,21 @@ def test_a_known_lost_write_still_matches_without_a_witness(known: str) -> None:
     tally = Tally(known=[known])
     tally.add(row_of(build(OVERWRITTEN[:3])))
     assert tally.failures == 0
+
+
+@pytest.mark.parametrize(
+    ("model", "calls"),
+    [
+        ("cas-register", [("write", 1, None), ("read", None, None), ("write", None, None), ("read", None, None)]),
+        ("kv", [("put", "ab", None), ("append", "cd", None), ("get", None, "ab"), ("get", None, "abcd")]),
+        ("cas-register", [("write", 1, None), *[("read", None, None)] * 3, ("cas", (1, 2), True)]),
+    ],
+    ids=["deleted", "appended without a separator", "seen by a compare-and-set"],
+)
+def test_final_reads_do_not_turn_a_surviving_write_into_a_loss(model: str, calls: list) -> None:
+    steps: list[Step] = [(0, *call, "ok", 10 * index, 10 * index + 5) for index, call in enumerate(calls)]
+    history = build(steps, nemesis=[NemesisEvent(what="heal", time=28 * MS)])
+    checker = linearizable(model)
+    verdicts = Verdicts((checker.check(history, Budget(seconds=None)),))
+    (verdict,) = with_final_reads(verdicts, history, [checker], ("n1",), {}).verdicts
+    assert verdict.evidence[0].anomaly in ("stale read", "stale read or lost write")
