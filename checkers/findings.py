@@ -63,10 +63,19 @@ def verdict(
         kinds = [f"{anomaly_name(name)}: {_named(findings)}" for name, findings in by_name.items()]
         more = [f"and {len(kinds) - KINDS} more like these"] if len(kinds) > KINDS else []
         reason = "; ".join((*kinds[:KINDS], *more))
-        return Verdict(checker, Validity.INVALID, reason, details=told)
+        summary = _summary(by_name[wrong[0].anomaly])
+        return Verdict(checker, Validity.INVALID, reason, details={**told, "first_finding": summary})
     if unknown:
         return Verdict(checker, Validity.UNKNOWN, unknown, details=told)
     return Verdict(checker, Validity.VALID, fine, details=told)
+
+
+def _summary(findings: Sequence[ValueAnomaly]) -> str:
+    """Describe one anomaly for a headline. A number is called a value, so that nobody takes it for a count."""
+    first, *others = findings
+    value = f"the value {first.value}" if type(first.value) is int else show(first.value)
+    more = f" and {len(others):,} other value{'s' if others[1:] else ''}" if others else ""
+    return f"{anomaly_name(first.anomaly)}: {value}{more}"
 
 
 def _named(findings: Sequence[ValueAnomaly]) -> str:

@@ -35,6 +35,17 @@ class JudgedRun:
             return None
         return next((each for each in self.history.operations if each.index == self.violation.operation), None)
 
+    def has_result(self, operation: Operation) -> bool:
+        """Whether operations with this name return a value, so that a missing output is shown as null."""
+        return operation.f in self._functions_with_results
+
+    @cached_property
+    def _functions_with_results(self) -> set[str]:
+        functions = {each.f for each in self.history.operations if each.outcome == "ok" and each.output is not None}
+        if self.culprit is not None and self.violation is not None and self.violation.allowed:
+            functions.add(self.culprit.f)
+        return functions
+
     @property
     def violated_at(self) -> int | None:
         """The time of the wrong answer, the crash, the broken invariant or the first request that was not served."""

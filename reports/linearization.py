@@ -123,6 +123,7 @@ class _Words:
 
     def __init__(self, run: JudgedRun, history: History, model: Model) -> None:
         self._model = model
+        self._has_result = run.has_result
         self._names = client_names(history.operations, run.history.labels)
         self._clock = format_of(run.history, run.record.started_at)
         self._servers: Mapping[int, str] = run.servers.asked if run.servers else {}
@@ -162,7 +163,7 @@ class _Words:
             "Server": self._servers.get(operation.index, ""),
         }
         facts = {**facts, **{label: text for label, text in known.items() if text}}
-        label = _label(operation, 26)
+        label = _label(operation, 26, has_result=self._has_result(operation))
         return Bar(
             operation, self._names[operation.process], role, label, elided(state, 20), self._by(operation), facts
         )
@@ -186,12 +187,15 @@ class _Words:
             return f"the response {elements}"
         allowed = renamed(expected_text(self._model, refusal.state, wrong), self._names)
         if not allowed:
-            return f"the model does not allow the response {answer(wrong, LONG)} here"
+            return (
+                f"the model does not allow the response {answer(wrong, LONG, has_result=self._has_result(wrong))} here"
+            )
         allowed, answered = _apart(allowed, value_text(wrong.output))
         return f"expected {allowed}, got {answered}"
 
     def _by(self, operation: Operation) -> str:
-        return f"{self._names[operation.process]}'s {_label(operation, LONG)}"
+        label = _label(operation, LONG, has_result=self._has_result(operation))
+        return f"{self._names[operation.process]}'s {label}"
 
     def _states(self, states: Sequence[State]) -> str:
         described = (renamed(state_text(self._model, each), self._names) for each in states)
@@ -205,9 +209,9 @@ _WHY_UNPLACED: Final = {
 }
 
 
-def _label(operation: Operation, limit: int) -> str:
+def _label(operation: Operation, limit: int, *, has_result: bool) -> str:
     """`write 7`, `read → 4`, `cas 3 to 4 → no answer`."""
-    asked, answered = request(operation, 10_000), answer(operation, 10_000)
+    asked, answered = request(operation, 10_000), answer(operation, 10_000, has_result=has_result)
     if operation.f == "cas":
         asked = asked.replace("compare-and-set", "cas", 1).replace(" → ", " to ", 1)
     return clipped(asked, limit) + ("" if answered == OK else f" → {elided(answered, limit)}")

@@ -1,6 +1,5 @@
 """The first violation of a run, as one sentence and as data."""
 
-import re
 from collections.abc import Sequence, Sized
 from dataclasses import replace
 from typing import Final, cast
@@ -149,7 +148,8 @@ def _named(verdict: Verdict, named: Evidence | None, history: History) -> Violat
     wrong = next(each for each in named.operations if each.index == named.culprit)
     client = client_names(history.operations, history.labels)[wrong.process]
     asked = f"{client}'s {clipped(keyed_request(wrong), 30)} returned {_answer(wrong)}"
-    return _wrong_answer(verdict, named, "checker", f"{asked} ({_first_finding(verdict)})")
+    finding = verdict.details.get("first_finding") or verdict.reason
+    return _wrong_answer(verdict, named, "checker", f"{asked} ({finding})")
 
 
 def _unkept_promise(record: RunRecord) -> str:
@@ -165,20 +165,6 @@ def _answer(operation: Operation) -> str:
     said = answer(operation, 200)
     is_long = len(said) > 40 and isinstance(operation.output, tuple) and operation.f != "txn"
     return f"a list of {counted(len(cast(Sized, operation.output)), 'element')}" if is_long else clipped(said, 40)
-
-
-def _first_finding(verdict: Verdict) -> str:
-    """The first finding of a checker. A value is called one, so that nobody takes it for a count."""
-    first = re.sub(r" \(operations? [\d, ]+\)", "", re.split(r"; |(?<=\d\)), ", verdict.reason)[0])
-    findings = verdict.details.get("findings")
-    if not isinstance(findings, list) or not findings or not isinstance(findings[0], dict):
-        return first
-    anomaly, value = findings[0].get("anomaly"), findings[0].get("value")
-    name = anomaly_name(str(anomaly))
-    if type(value) is not int or not first.startswith(f"{name}: {value}"):
-        return first
-    others = sum(each.get("anomaly") == anomaly for each in findings) - 1
-    return f"{name}: the value {value}" + (f" and {counted(others, 'other value')}" if others else "")
 
 
 def _value_after(operation: Operation) -> str | None:

@@ -1,39 +1,61 @@
 """Derives the outcome of Python `if` statements from the lines that an event executed."""
 
-import re
+import ast
 from collections.abc import Iterator
-from itertools import pairwise
-from typing import Final, NamedTuple
+from functools import lru_cache
+from typing import NamedTuple
 
 from .schema import Call, Function
 
-_IF: Final = re.compile(r"\s*(?:if|elif) (.*?):\s*(?:#.*)?")
-
 
 class Condition(NamedTuple):
-    """`was_true` says that the statement's body ran at least once during the event."""
+    """`was_true` says that the statement's body ran at least once during the event.
+
+    It is None for `if done: return`, whose line runs in either case.
+    """
 
     source: str
-    was_true: bool
+    was_true: bool | None
 
     @property
     def text(self) -> str:
+        if self.was_true is None:
+            return f"last checks `{self.source}`"
         return f"`{self.source}` is {'true' if self.was_true else 'false'}"
 
 
+class _IfStatement(NamedTuple):
+    condition: str
+    condition_lines: range
+    body_lines: range
+
+
 def conditions_of(call: Call, function: Function) -> Iterator[Condition]:
-    """Yield the executed conditions that are written on one line, in source order."""
-    numbered = enumerate(function.source, function.first_line)
-    code = [(number, line) for number, line in numbered if line.strip() and not line.lstrip().startswith("#")]
-    for position, ((number, line), (_, next_line)) in enumerate(pairwise(code)):
-        found = _IF.fullmatch(line) if number in call.lines else None
+    """Yield the executed conditions, in source order."""
+    executed = set(call.lines)
+    for condition, condition_lines, body_lines in _if_statements("\n".join(function.source), function.first_line):
+        if not executed.isdisjoint(condition_lines):
+            is_inline = body_lines.start in condition_lines
+            yield Condition(condition, None if is_inline else not executed.isdisjoint(body_lines))
+
+
+@lru_cache(maxsize=256)
+def _if_statements(source: str, first_line: int) -> list[_IfStatement]:
+    header = "class _:\n" if source[:1].isspace() else "\n"  # Indented code parses only inside a block.
+    try:
+        tree = ast.parse(header + source)
+    except (SyntaxError, ValueError):  # It is an excerpt, or not Python.
+        return []
+    offset = first_line - 2
+
+    def lines(first: ast.stmt, last: ast.stmt | ast.expr) -> range:
+        return range(first.lineno + offset, (last.end_lineno or last.lineno) + offset + 1)
+
+    statements = []
+    for node in ast.walk(tree):
         # A coroutine may be suspended inside the condition, which then has no outcome yet.
-        if found is None or "await " in line or _indent(next_line) <= _indent(line):
-            continue
-        following = (later for later, text in code[position + 1 :] if _indent(text) <= _indent(line))
-        body_end = next(following, code[-1][0] + 1)
-        yield Condition(found[1], any(number < executed < body_end for executed in call.lines))
-
-
-def _indent(line: str) -> int:
-    return len(line) - len(line.lstrip())
+        if isinstance(node, ast.If) and not any(isinstance(part, ast.Await) for part in ast.walk(node.test)):
+            text = ast.get_source_segment(header + source, node.test) or ""
+            condition = ast.unparse(node.test) if "\n" in text else text
+            statements.append(_IfStatement(condition, lines(node, node.test), lines(node.body[0], node.body[-1])))
+    return sorted(statements, key=lambda statement: statement.condition_lines.start)

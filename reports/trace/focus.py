@@ -53,6 +53,22 @@ def focus_of(run: JudgedRun) -> Focus:
     return replace(_of_failure(run), blocking_faults=blocking)
 
 
+def expected_writes(run: JudgedRun) -> tuple[Operation, ...]:
+    """Return the write behind the contradicted operation, and then the writes of the other allowed results."""
+    culprit = run.culprit
+    if culprit is None or run.violation is None:
+        return ()
+    contradicted = [each for each in run.history.operations if each.index == run.violation.contradicts]
+    writes = [each for each in contradicted if written(each) is not None] or list(_writers(run, [*contradicted]))
+    missing = set(run.violation.allowed) - {show(written(each)) for each in writes}
+    for other in reversed(run.history.operations):
+        is_candidate = other.key == culprit.key and other.invoked <= (culprit.completed or 0)
+        if is_candidate and not refused(other) and written(other) is not None and show(written(other)) in missing:
+            missing.remove(show(written(other)))
+            writes.append(other)
+    return tuple(each for each in writes if each is not culprit)[:MOST_EXPECTED_WRITES]
+
+
 def _of_failure(run: JudgedRun) -> Focus:
     failure, record, operations = failure_of(run), run.record, run.history.operations
     assert failure is not None
@@ -87,24 +103,10 @@ def _of_failure(run: JudgedRun) -> Focus:
         time=failure.time,
         culprit=culprit,
         conflicting=tuple(each for each in conflicting.values() if each is not culprit),
-        expected_writes=_expected_writes(run, culprit, contradicted),
+        expected_writes=expected_writes(run),
         others=tuple(others[-MOST_OTHERS:]),
         keys=_keys(culprit) if key is None else (name(key),),
     )
-
-
-def _expected_writes(run: JudgedRun, culprit: Operation | None, contradicted: list[Operation]) -> tuple[Operation, ...]:
-    """Return the write behind the contradicted operation, and then the writes of the other allowed results."""
-    if culprit is None or run.violation is None:
-        return ()
-    writes = [each for each in contradicted if written(each) is not None] or list(_writers(run, [*contradicted]))
-    missing = set(run.violation.allowed) - {show(written(each)) for each in writes}
-    for other in reversed(run.history.operations):
-        is_candidate = other.key == culprit.key and other.invoked <= (culprit.completed or 0)
-        if is_candidate and not refused(other) and written(other) is not None and show(written(other)) in missing:
-            missing.remove(show(written(other)))
-            writes.append(other)
-    return tuple(each for each in writes if each is not culprit)[:MOST_EXPECTED_WRITES]
 
 
 def _writers(run: JudgedRun, reads: list[Operation | None]) -> Iterator[Operation]:

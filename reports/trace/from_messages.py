@@ -59,7 +59,7 @@ def _history_events(messages: Sequence[Mapping[str, Any]], run: JudgedRun) -> It
         yield (operation.invoked, request, 0), invocation_event(operation, client)
         if operation.completed is not None:
             response = responses.get((client, operation.completed), -1)
-            yield (operation.completed, response, 3), completion_event(operation, client)
+            yield (operation.completed, response, 3), completion_event(run, operation, client)
     # The history is written before it is known which files a kill has damaged.
     details: dict[int | None, str] = {effect.unit: effect.detail for effect in run.record.effects}
     faults = (event for event in run.history.nemesis if event.what != "crash")

@@ -122,7 +122,7 @@ class _Builder:
                 restarts = (
                     step.position for step in simultaneous if (step.kind, step.node) == ("start", clients[index])
                 )
-                yield next(restarts, self._after(time)), completion_event(operation, clients[index])
+                yield next(restarts, self._after(time)), completion_event(self._run, operation, clients[index])
 
     def _before(self, time: int) -> int:
         return bisect_left(self._steps, time, key=_time)
@@ -178,7 +178,7 @@ class _Builder:
             case "invoke":
                 return f"{subject.f} {show(subject.input)}"
             case "complete" if operation and operation.completed is not None:
-                return completion_event(operation, step.node).text
+                return completion_event(self._run, operation, step.node).text
             case "complete":
                 return f"operation ends: {subject[1]}"
             case "deliver" if step.time - step.sent >= LATE:

@@ -6,6 +6,7 @@ from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.display import displayed
 
+from ..judged_run import JudgedRun
 from ..names import fault_name
 from ..record import Crash, Finding
 from ..words import answer, clipped, encodable, error_of, is_timed_out, keyed_request
@@ -27,7 +28,7 @@ def invocation_event(operation: Operation, client: str, server: str = "") -> Eve
     )
 
 
-def completion_event(operation: Operation, client: str, server: str = "") -> Event:
+def completion_event(run: JudgedRun, operation: Operation, client: str, server: str = "") -> Event:
     """The end of an operation that has a `completed` time."""
     assert operation.completed is not None
     return Event(
@@ -36,14 +37,14 @@ def completion_event(operation: Operation, client: str, server: str = "") -> Eve
         kind="complete",
         node=client,
         server=server if _has_response(operation) else "",
-        text=f"{_request(operation)}: {response_text(operation)}",
+        text=f"{_request(operation)}: {response_text(run, operation)}",
         operation=operation.index,
         details={"error": error_of(operation)} if operation.error else {},
     )
 
 
-def response_text(operation: Operation) -> str:
-    return clipped(answer(operation, _WHOLE), 200)
+def response_text(run: JudgedRun, operation: Operation) -> str:
+    return clipped(answer(operation, _WHOLE, has_result=run.has_result(operation)), 200)
 
 
 def nemesis_event(event: NemesisEvent) -> Event:

@@ -324,6 +324,10 @@ class _Selection:
         for event in _last_of_each(carriers[::-1], lambda event: (event.node, event.kind)):
             rank = IMPORTANT if self._is_responder(event.node) else CONTEXT if event.kind == "deliver" else RELEVANT
             self._add([event], rank, "first message with the written value")
+            if event.kind == "deliver" and event.code and not event.changes and self._is_responder(event.node):
+                earlier = self._index.at(event.node, 0, event.id)
+                accepted = [each for each in earlier if each.changes and _type(each) == _type(event)]
+                self._add(accepted[-1:], rank, "last accepted message before the written value was ignored")
         if operation in self._focus.expected_writes:
             undelivered = [event for event in reversed(carriers) if event.kind in ("drop", "hold")]
             first = _last_of_each(undelivered, lambda event: event.node)

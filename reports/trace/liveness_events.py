@@ -6,6 +6,7 @@ change of each involved server.
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Sequence
+from itertools import islice
 from typing import Final, NamedTuple
 
 from .index import Index, has_content
@@ -63,6 +64,11 @@ def stall_events(index: Index, start: Event, failure: Event) -> Iterator[Choice]
     yield Choice([*messages, *timers[:2]], IMPORTANT, "repeats during the stall")
     yield Choice(repeated[: 2 * MOST_PER_RULE], RELEVANT, "repeats during the stall")
 
+    for drop in _unrepaired_drops(index, contacted, failure):
+        yield Choice(
+            [drop, *islice(index.causes(drop), 1)], IMPORTANT, "last dropped message of its type, or its cause"
+        )
+
     peers = {node for event in messages for node in (event.sender, event.node)}
     context = RowContext.of(index.trace)
     involved = [*sorted(contacted), *sorted(peers - contacted)]
@@ -71,6 +77,20 @@ def stall_events(index: Index, start: Event, failure: Event) -> Iterator[Choice]
         rank = ESSENTIAL if position <= MOST_PER_RULE else IMPORTANT
         yield Choice(_last_change(changes), rank, "last state change of an involved server")
         yield Choice(_distinct(changes)[-2:], RELEVANT, "state change of an involved server")
+
+
+def _unrepaired_drops(index: Index, contacted: set[str], failure: Event) -> list[Event]:
+    """Return the last dropped messages between servers, unless a later one of their type had an effect on that link."""
+    drops: dict[Hashable, Event] = {}
+    for event in index.trace.events:
+        ends = {event.sender, event.node}
+        if event.id < failure.id and event.message and ends & contacted and ends.issubset(index.servers):
+            channel = event.sender, event.node, event.message.type
+            if event.kind == "drop":
+                drops[channel] = event
+            elif event.changes or event.sends or not event.code:
+                drops.pop(channel, None)
+    return sorted(drops.values(), key=lambda event: event.id)[-2:]
 
 
 def _last_change(changes: Sequence[Event]) -> Sequence[Event]:

@@ -134,7 +134,7 @@ def _operation_rows(run: JudgedRun, operations: Sequence[Operation]) -> list[Ope
             client=clients[operation.process],
             server=servers.get(operation.index, ""),
             request=keyed_request(operation),
-            response=response_text(operation),
+            response=response_text(run, operation),
             outcome=operation.outcome,
             error=error_of(operation) if operation.error else "",
             start=operation.invoked,

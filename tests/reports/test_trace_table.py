@@ -108,8 +108,18 @@ def test_the_table_of_an_earlier_release_keeps_the_failure_and_the_best_ranks():
 
 @pytest.mark.parametrize(
     ("lines", "outcomes"),
-    [((2, 4), [("a", True)]), ((2, 5, 6), [("a", False), ("b", True)]), ((2, 5, 7), [("a", False), ("b", False)])],
+    [
+        ((2, 4), [("a", True)]),
+        ((2, 5, 6), [("a", False), ("b", True)]),
+        ((2, 5, 7), [("a", False), ("b", False), ("c", None)]),
+    ],
 )
 def test_a_condition_is_true_if_its_body_ran(lines, outcomes):
     source = "def f():", "  if a:  # why", "    # note", "    return", "  elif b:", "    return", "  if c: return"
     assert list(conditions_of(Call(0, lines), Function("f.py", "f", 1, source))) == outcomes
+
+
+@pytest.mark.parametrize(("lines", "was_true"), [((12, 15), True), ((12, 13), False)])
+def test_a_condition_may_span_lines(lines, was_true):
+    source = "  def f():", "    if (", "      a  # why", "      or b", "    ):", "      return"
+    assert list(conditions_of(Call(0, lines), Function("f.py", "f", 10, source))) == [("a or b", was_true)]

@@ -121,7 +121,7 @@ class TraceBuilder:
                 is_silent = observed.contacts.is_unanswered(operation) or (operation.error or "").startswith(
                     NO_CONNECTION
                 )
-                return completion_event(operation, client, "" if is_silent else server)
+                return completion_event(self._observed.run, operation, client, "" if is_silent else server)
             case Transfer():
                 return observed.network.event(ref, subject, offsets.get(subject, 0), self._highlights.words)
             case FileCall():

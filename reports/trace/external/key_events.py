@@ -10,9 +10,8 @@ from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.family import KILLS
 
 from ...faults import active
-from ...implied_values import left
 from ...record import Crash, Finding
-from ...words import show
+from ..focus import expected_writes
 from ..schema import CONTEXT, ESSENTIAL, IMPORTANT, RELEVANT, Key
 from . import refs
 from .faults import BLOCKING, InjectedFault
@@ -75,18 +74,14 @@ def _counterexample(observed: Observed, evidence: Evidence, involved: Collection
         return
     for operation in operations:
         yield refs.outcome(operation), Key("counterexample", ESSENTIAL if operation in operations[-3:] else IMPORTANT)
-    yield from _expected_write(observed, operations[-1], evidence.answers)
+    for write in expected_writes(observed.run):
+        # A write may be expected although its response arrives after the failure.
+        ref = refs.outcome(write) if (write.completed or 0) <= observed.failed_at else refs.invocation(write)
+        yield ref, Key("wrote the expected value", ESSENTIAL)
     yield from faults_and_failovers(observed, operations, involved)
     yield from _pending_during_stalls(observed, operations[-1])
     for operation in operations[-2:]:
         yield from _logged_during(observed, operation)
-
-
-def _expected_write(observed: Observed, culprit: Operation, allowed: Collection[str]) -> Selected:
-    """The last write of a value that the read should have returned. A minimal counterexample may not need it."""
-    earlier = (each for each in observed.operations.values() if each.key == culprit.key and each.precedes(culprit))
-    for write in [each for each in earlier if (it := left(each)) and show(it.value) in allowed][-1:]:
-        yield refs.outcome(write), Key("wrote the expected value", IMPORTANT)
 
 
 def _logged_during(observed: Observed, operation: Operation) -> Selected:
