@@ -26,7 +26,7 @@ from ..driving.preparation import resolve
 from ..worlds.choice import kind_of_test
 from .clues import Clues, is_named_at_once, operations_of_requests, suspects
 from .excerpts import LEAD, early_excerpt, late_excerpt, requests_before_fault, with_plain_faults
-from .specific_messages import with_specific_messages
+from .specific_messages import with_one_message_class, with_specific_messages
 from .steps import Proposals, T, earlier_end, fewer_by_chance, simpler_values, whole
 from .stretches import scenes_of, with_pause, with_short_waits, without
 
@@ -227,6 +227,21 @@ def cores_with_specific_messages(clues: Clues) -> Iterator[Test]:
         if 0 < len(core) < len(test.requests):
             kept = [each for place, each in operations.items() if place in core]
             yield from with_specific_messages(clues, _with_only(clues, test, core), kept)
+
+
+def cores_with_one_message_class(clues: Clues) -> Iterator[Test]:
+    """Tests with only the most suspect requests, in which random message faults concentrate on one class."""
+    for core in islice(_with_suspects(clues), 1):
+        yield from with_one_message_class(clues, core)
+
+
+def racing_core(clues: Clues) -> Iterator[Test]:
+    """A test with only the counterexample's requests, if some overlap. Message delays may decide their race."""
+    in_order = sorted(clues.evidence, key=lambda each: each.invoked)
+    if all(earlier.precedes(later) for earlier, later in pairwise(in_order)):
+        return
+    with_same_faults = islice(_with_suspects(clues), 1)
+    yield from islice(chain(cores_with_specific_messages(clues), with_same_faults), 1)
 
 
 def fewer_requests_of_check(clues: Clues) -> Proposals:

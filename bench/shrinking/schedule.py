@@ -36,11 +36,11 @@ Cut: TypeAlias = Callable[[Clues], Proposals]
 
 FEW_SEEDS, MANY_SEEDS = 4, 24
 """How many other seeds a test is tried with: at first, and if the failure needs luck."""
-SEEDS_OF_RACE: Final = 100
-"""The number of seeds for a test of a few requests that needs one order of its messages."""
+SEEDS_OF_RACE, SEEDS_OF_RARE_RACE = 100, 1000
+"""The number of seeds for a test of a few requests that needs one order of its messages: at first, and last."""
 POLISH: Final = 15
 """The steps that only make a test easier to read may cost as much as so many repeats of the failed run."""
-WALK, SIMPLER_WALK, REROLL, RESTART = 30, 15, 15, 15
+WALK, SIMPLER_WALK, REROLL, RESTART, RARE_RACE = 30, 15, 15, 15, 150
 """The budgets of these passes, in reruns of the failed run."""
 FEW_REQUESTS: Final = 8
 """A test of this size is not worth further passes."""
@@ -66,6 +66,7 @@ def schedule(seeds: int) -> list[Pass]:
         *passes,
         _round(SMALL, 0),
         _round(SMALL, few),
+        _rare_race,
         _round((*SMALL, *FINE), few),
         _repeated(_round((*SMALL, *FINE), seeds)),
         lambda trials: trials.allow(POLISH),
@@ -126,6 +127,24 @@ def _specific_messages(trials: Trials) -> None:
     with trials.separate_budget(REROLL):
         if any(trials.first(cores, seeds) for seeds in (0, FEW_SEEDS, MANY_SEEDS, SEEDS_OF_RACE)):
             _cuts(cuts.fewer_faults)(trials)
+
+
+def _rare_race(trials: Trials) -> None:
+    """The other requests may only select the delays of a race. A test without them is cheap enough for many seeds."""
+    if not _is_large(trials):
+        return
+    clues = clues_of(trials.smallest)
+    widened = list(cuts.cores_with_one_message_class(clues))
+    attempts = (
+        (widened, FEW_SEEDS),
+        (widened, MANY_SEEDS),
+        (widened, SEEDS_OF_RACE),
+        (cuts.racing_core(clues), SEEDS_OF_RARE_RACE),
+    )
+    with trials.separate_budget(RARE_RACE):
+        is_found = any(trials.first(tests, seeds) for tests, seeds in attempts)
+    if is_found:
+        trials.allow_at_least(RESTART)
 
 
 def _reroll(trials: Trials) -> None:

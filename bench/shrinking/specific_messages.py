@@ -8,6 +8,7 @@ changes which messages are lost, and the failure disappears. A fault that names 
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from functools import partial
 from itertools import count
 from typing import Final
 
@@ -18,6 +19,8 @@ from splitbrain.nemesis.affected_message import AffectedMessage
 from splitbrain.nemesis.fault import Fault
 
 from ..definition.test import Test
+from ..driving.preparation import deploy, resolve
+from ..worlds.nodes.host import messages_of
 from ..worlds.nodes.links import NetworkProfile
 from .clues import Clues
 from .steps import whole
@@ -25,6 +28,8 @@ from .steps import whole
 FAMILIES: Final = ("messages.loss", "messages.delay", "messages.duplicate")
 MARGIN_NS: Final = 2 * NetworkProfile.slowest
 """Without the other requests, a message may be sent about one round trip earlier or later."""
+CONCENTRATED_RATE: Final = 0.6
+"""At this rate, a broadcast often reaches only a minority."""
 MOST_OPERATIONS: Final = 8
 """The number of operations whose messages are also tried alone."""
 MOST_FAULTS: Final = 64
@@ -43,9 +48,29 @@ def with_specific_messages(clues: Clues, test: Test, operations: Sequence[Operat
             yield proposal
 
 
+def with_one_message_class(clues: Clues, test: Test) -> Iterator[Test]:
+    """For each message class, the test with random message faults that hit most of that class throughout the run.
+
+    This widens a race that depended on slow messages: a lost message arrives only with its retry.
+    """
+    random_faults = _random_faults(test)
+    if not random_faults:
+        return
+    handled = messages_of(deploy(resolve(test)[0], test).servers)
+    affected = (each.type for each in clues.run.timing.affected_messages)
+    for name in dict.fromkeys((*handled, *affected)):
+        concentrated = partial(replace, type=name, rate=CONCENTRATED_RATE, at=0, lasts=test.time, until=None)
+        schedule = (concentrated(each) if each in random_faults else each for each in test.schedule)
+        yield replace(test, schedule=tuple(schedule))
+
+
+def _random_faults(test: Test) -> list[Fault]:
+    return [each for each in test.schedule if each.family in FAMILIES and 0 < each.rate < 1]
+
+
 def _limited_to(operations: Sequence[Operation], clues: Clues, test: Test) -> Test | None:
     """None if the faults hit no message of these operations, or too many."""
-    random_faults = [each for each in test.schedule if each.family in FAMILIES and 0 < each.rate < 1]
+    random_faults = _random_faults(test)
     messages = [each for each in clues.run.timing.affected_messages if _may_belong_to(each, operations, clues)]
     specific = [each for fault in random_faults for each in _specific_faults(fault, messages, clues)]
     if not 0 < len(specific) <= MOST_FAULTS:

@@ -25,6 +25,7 @@ from splitbrain.bench.shrinking.recorded import chosen
 from splitbrain.bench.shrinking.scenes import SHORT_WALK, tails_before_damage, walk_windows
 from splitbrain.bench.shrinking.schedule import schedule
 from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.shrinking.specific_messages import with_one_message_class
 from splitbrain.bench.shrinking.steps import fewer_clients
 from splitbrain.bench.shrinking.stretches import with_pause
 from splitbrain.bench.shrinking.trials import Trials
@@ -167,3 +168,13 @@ def test_windows_cover_every_scene_before_the_failure() -> None:
         windows = [test.plan.walk for test in walk_windows(walk)]
     assert max(map(len, windows)) <= SHORT_WALK
     assert {pair for window in windows for pair in pairwise(window)} == set(pairwise(scenes))
+
+
+def test_a_random_fault_can_concentrate_on_each_message_class() -> None:
+    loss = Fault(family="messages.loss", type="Get", at=0, lasts="1ms", rate=0.01)
+    requests = [Request("write", "x", number, at=number * SECOND) for number in range(1, 9)]
+    result = run("quorum_register:system", requests=requests, schedule=[loss], time="9s")
+    assert not result.timing.affected_messages
+    reruns = map(run, with_one_message_class(clues_of(result), result.test))
+    lost_classes = [{each.type for each in rerun.timing.affected_messages} for rerun in reruns]
+    assert sorted(lost_classes, key=sorted) == [{"Get"}, {"Set"}]
