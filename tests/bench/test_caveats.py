@@ -7,7 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.campaign.counting.caveats import CaveatCounts
+from splitbrain.bench.campaign.running.row import Row
 from splitbrain.bench.cli.main import run as command
+from splitbrain.reports.caveat import Caveat
 
 TEST = ["exactly_once", "--faults", "faults.json", "--operations", "40"]
 TEXT = "fault 1 (kill) never fired"
@@ -47,3 +50,10 @@ def test_pytest_shows_it_once_per_test():
     output = subprocess.run([sys.executable, "-m", "pytest"], capture_output=True, text=True, check=True).stdout
     assert output.count(TEXT) == 1
     assert "in 3 runs of this test" in output
+
+
+def test_only_passed_runs_are_counted():
+    counts, caveats = CaveatCounts(), (Caveat("fault-never-fired", TEXT),)
+    for seed, grade in enumerate(("unknown", "valid")):
+        counts.add(Row(number=seed, seed=seed, grade=grade, system="s", workload="kv", faults="kill", caveats=caveats))
+    assert [(each.count, each.passed, each.seed) for each in counts.listed()] == [(1, 1, 1)]

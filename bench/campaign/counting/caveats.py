@@ -34,7 +34,9 @@ class CaveatCounts:
         self._examples: dict[tuple[str, str], tuple[int, str]] = {}
 
     def add(self, row: Row) -> None:
-        self._passed[row.system] += row.passed
+        if not row.passed:
+            return
+        self._passed[row.system] += 1
         for caveat in row.caveats:
             group, example = (row.system, caveat.code), (row.seed, caveat.text)
             self._counts[group] += 1
