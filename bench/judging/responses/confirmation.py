@@ -33,6 +33,8 @@ LARGE_SAMPLE: Final = 10
 USUAL_STATUS_CODES: Final = frozenset({"0", "1", "200", "201", "404", "409"})
 MAX_STATUS_CODES: Final = 5
 """A number with more values is a version or a length."""
+SENTINELS: Final = frozenset({"0", "-1"})
+"""In place of a version, these may report a failure, as in `{"index": -1}`."""
 
 
 def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
@@ -46,6 +48,27 @@ def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list
         unconfirmed |= guesses - {each.exchange for each in _confirmed(group)}
     # A rejected read has no effect, whatever the response meant.
     return [each for each in exchanges if each in unconfirmed and (each.kind, each.meaning) != ("read", "not_leader")]
+
+
+def contested_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
+    """Return the guessed acknowledgements whose form has a rival, so that even a majority does not confirm them.
+
+    Two forms are rivals if both have witnesses, and one server sends both for the same kind of request, even without
+    faults. Then `saved` and `leadership lost` cannot be told apart, because the error may be the more common one.
+    """
+    acknowledgements = [each for each in exchanges if each.meaning == "ok"]
+    if all(each.certainty != "guess" for each in acknowledgements):
+        return []
+    samples = _split_by_codes(map(_Facts(history).sample, acknowledgements))
+    witnessed = {each.form for each in samples if each.is_witness}
+    fault_free = {each.form for each in samples if each.is_fault_free}
+    comparable = (each for each in samples if each.form in witnessed & fault_free and each.is_new_key is not None)
+    rivals: set[Form] = set()
+    for group in _grouped(comparable, lambda each: (each.exchange.server, each.exchange.kind, each.is_new_key)):
+        forms = {each.form for each in group}
+        if len(forms) > 1:
+            rivals |= forms
+    return [each.exchange for each in samples if each.form in rivals and each.exchange.certainty == "guess"]
 
 
 def written_by(operation: Operation) -> set[str]:
@@ -140,7 +163,7 @@ def _confirmed(samples: Sequence[_Sample]) -> Iterator[_Sample]:
     """A store may have several usual forms, such as `created` and `updated`, or `committed` and `forwarded`."""
     meaning = samples[0].exchange.meaning
     if meaning not in ("value", "not_leader"):  # Their numbers are values, lengths and servers.
-        samples = [each for alike in _grouped(samples, lambda each: each.form) for each in _with_status_codes(alike)]
+        samples = _split_by_codes(samples)
     yield from _with_usual_form(samples)
     if meaning not in ("ok", "value"):
         return
@@ -167,13 +190,26 @@ def _with_usual_form(samples: Sequence[_Sample]) -> list[_Sample]:
     return [each for each in samples if each.form == form]
 
 
+def _split_by_codes(samples: Iterable[_Sample]) -> list[_Sample]:
+    return [each for alike in _grouped(samples, lambda each: each.form) for each in _with_status_codes(alike)]
+
+
 def _with_status_codes(alike: Sequence[_Sample]) -> list[_Sample]:
     """Split samples of one form by the numbers that may be status codes, so that `{"ok": 0}` is not `{"ok": 1}`."""
-    positions = [position for position in range(len(alike[0].variables)) if _may_be_status_code(alike, position)]
+    columns = [_codes_at(alike, position) for position in range(len(alike[0].variables))]
     return [
-        replace(each, form=each.form._replace(codes=tuple(each.variables[position] for position in positions)))
-        for each in alike
+        replace(each, form=each.form._replace(codes=tuple(column[row] for column in columns)))
+        for row, each in enumerate(alike)
     ]
+
+
+def _codes_at(alike: Sequence[_Sample], position: int) -> list[str]:
+    """Return each sample's variable at this position if it may be a code, and otherwise an empty string."""
+    variables = [each.variables[position] for each in alike]
+    if _may_be_status_code(alike, position):
+        return variables
+    sentinels = SENTINELS if "0" in variables[1:] else SENTINELS - {"0"}  # A counter may start at 0.
+    return [variable if variable in sentinels else "" for variable in variables]
 
 
 def _may_be_status_code(alike: Sequence[_Sample], position: int) -> bool:

@@ -1,6 +1,5 @@
 """Describes an unclear response, and the client arguments that would declare its meaning."""
 
-import re
 from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Final
@@ -11,6 +10,7 @@ from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.responses import is_readable, quoted
 
 from ..played import ResponseQuestion
+from .suggestions import pattern_for
 
 CLAIMS: Final = {
     "ok": "the write succeeded",
@@ -21,7 +21,8 @@ CLAIMS: Final = {
 }
 
 
-def about_guess(guess: Exchange) -> ResponseQuestion:
+def about_guess(guess: Exchange, exchanges: Sequence[Exchange]) -> ResponseQuestion:
+    pattern = pattern_for(guess, exchanges)
     if guess.meaning == "value":
         confirmation = "pass a `value` phrase that covers the whole response"
     elif guess.meaning == "missing" and guess.value:
@@ -31,8 +32,8 @@ def about_guess(guess: Exchange) -> ResponseQuestion:
     elif (guess.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR:
         confirmation = f"add {guess.status} or a function to `{guess.meaning}`"
     else:
-        confirmation = f"list {_pattern_for(guess)} in `{guess.meaning}`, beside the usual response"
-    denial = f"pass unknown={guess.status if guess.status == HTTPStatus.ACCEPTED else _pattern_for(guess)}"
+        confirmation = f"list {pattern} in `{guess.meaning}`, with any other response that means this"
+    denial = f"pass unknown={guess.status if guess.status == HTTPStatus.ACCEPTED else pattern}"
     if guess.meaning == "ok" and not guess.text:
         denial = "pass the usual response as `ok`"
     sentence = (
@@ -42,15 +43,19 @@ def about_guess(guess: Exchange) -> ResponseQuestion:
     return ResponseQuestion("ambiguous-response", sentence, guess)
 
 
-def about_reads(reads: Sequence[Exchange]) -> ResponseQuestion:
+def about_reads(reads: Sequence[Exchange], exchanges: Sequence[Exchange]) -> ResponseQuestion:
     read = reads[-1]
-    pattern = _pattern_for(read)
+    pattern = pattern_for(read, exchanges)
     advice = []
     if is_readable(read.text):
-        missing = f"pass missing=(404, {pattern})" if read.status else f"add {pattern} to `missing`"
+        statuses = {each.status for each in exchanges if each.meaning == "missing"}
+        is_default = read.status and statuses <= {HTTPStatus.NOT_FOUND}
+        missing = f"pass missing=(404, {pattern})" if is_default else f"add {pattern} to `missing`"
         advice.append(f"If the value is gone, {missing}")
     if read.text:
-        advice.append('If it is a corrupt value, pass a `value` that matches it, such as value="{value}"')
+        are_values_bare = all(each.text == each.value for each in exchanges if each.meaning == "value")
+        extractor = 'value="{value}"' if are_values_bare else "a `value` function that returns it"
+        advice.append(f"If it is a corrupt value, pass {extractor}")
     advice.append(f"If it is an error, pass unknown={pattern}")
     problem = f"{counted(len(reads), 'successful read')} had an unrecognized response: {_described(read)}"
     return ResponseQuestion("unrecognized-read", ". ".join((problem, *advice)), read)
@@ -58,13 +63,3 @@ def about_reads(reads: Sequence[Exchange]) -> ResponseQuestion:
 
 def _described(exchange: Exchange) -> str:
     return f"{quoted(exchange.request)} returned {response_text(exchange)}"
-
-
-def _pattern_for(exchange: Exchange) -> str:
-    """Return the source of a pattern for the response. It also fits other keys and values."""
-    if not exchange.text:
-        return '""'
-    text = exchange.text
-    if exchange.kind != "read" and text != exchange.value:
-        text = re.sub(rf"\b{re.escape(exchange.value)}\b", "{value}", text)
-    return quoted(re.sub(rf"\b{re.escape(exchange.key)}\b", "{key}", text))

@@ -28,7 +28,7 @@ from ..grades import CHECK_INTERRUPTED
 from ..guarded_checker import Guarded
 from ..played import Played
 from ..stages import judging
-from .confirmation import unconfirmed_guesses, values_in, written_by
+from .confirmation import contested_guesses, unconfirmed_guesses, values_in, written_by
 from .questions import about_guess, about_reads
 
 UNCONFIRMED: Final = "the result depends on an unconfirmed response"
@@ -39,7 +39,7 @@ def reviewed(played: Played, test: Test, checkers: Sequence[Checker], budget: Bu
     """Return the run with the history to check, and with the question that it raises unless that check fails."""
     history, exchanges = played.history, played.summary.exchanges
     if reads := _unrecognized_reads(exchanges):
-        played = replace_data(played, question=about_reads(reads))
+        played = replace_data(played, question=about_reads(reads, exchanges))
     if test.requests and not test.rules.confirms_responses:
         return played  # Earlier releases shrank runs without keeping the operations that confirm a form.
 
@@ -48,7 +48,7 @@ def reviewed(played: Played, test: Test, checkers: Sequence[Checker], budget: Bu
         verdicts = next(judging(checked, [*map(Guarded, checkers)], budget, requested=True)).verdicts
         return any(verdict.validity is Validity.INVALID for verdict in verdicts)
 
-    guesses = unconfirmed_guesses(history, exchanges)
+    guesses = [*dict.fromkeys(unconfirmed_guesses(history, exchanges) + contested_guesses(history, exchanges))]
     if not guesses:
         return played
     revised = replace_data(played, history=_without(history, guesses, test.clients), is_revised=True)
@@ -59,7 +59,7 @@ def reviewed(played: Played, test: Test, checkers: Sequence[Checker], budget: Bu
             return played
         if is_invalid_without(guesses):
             return revised
-        return replace_data(revised, question=about_guess(_decisive(guesses, is_invalid_without)))
+        return replace_data(revised, question=about_guess(_decisive(guesses, is_invalid_without), exchanges))
     except KeyboardInterrupt:
         return replace_data(revised, interrupted=CHECK_INTERRUPTED)
 

@@ -1,5 +1,6 @@
 """Confirms guessed responses in many generated histories, without servers. The store's behavior is the oracle."""
 
+import re
 from collections.abc import Iterable
 from contextlib import suppress
 from random import Random
@@ -26,9 +27,12 @@ from splitbrain import (
 )
 from splitbrain.bench.judging.played import Played
 from splitbrain.bench.judging.responses.confirmation import unconfirmed_guesses
+from splitbrain.bench.judging.responses.questions import about_reads
 from splitbrain.bench.judging.responses.review import reviewed
+from splitbrain.bench.judging.responses.suggestions import pattern_for
 from splitbrain.systems.stores.exchange import Exchange
 from splitbrain.systems.stores.protocol import TcpProtocol
+from splitbrain.systems.stores.responses import Response, matches
 
 TCP_STYLES = [name for name in STYLES if isinstance(CLIENTS[name][0], TcpProtocol)]
 
@@ -113,6 +117,7 @@ def test_a_declined_request_is_never_confirmed(style: str, share: float) -> None
         (["term 1"] * 4 + ["term 2"] * 2, []),
         (["code 1"] * 4 + ["code 2", "code 1"], [4]),
         ([f"index {number} at n{number % 2}" for number in range(6)], []),
+        ([f"index {number}" for number in (1, 2, 3, 4, 5, 6, 0, -1, 7)], [6, 7]),
         (["done"] * 4 + ["", "leadership lost"], [4, 5]),
         (["done"] * 4 + ["leadership lost"] * 20, [*range(4, 24)]),
     ],
@@ -125,3 +130,46 @@ def test_reading_a_write_back_confirms_only_the_usual_form(texts: list[str], unc
         steps += [("write", "x", value, None, "ok"), ("read", "x", None, value, "ok")]
     guesses = unconfirmed_guesses(history_of(steps, faults_at=7), exchanges)
     assert [each.operation // 2 for each in guesses] == unconfirmed
+
+
+def write_with(text: str, value: int, operation: int = 0) -> Exchange:
+    request = {"kind": "write", "key": "x", "server": "n1", "request": "", "value": str(value)}
+    return Exchange(operation=operation, text=text, meaning="ok", certainty="guess", **request)
+
+
+@pytest.mark.parametrize(("error", "is_blamed"), [("leadership changed", False), ("saved", True)])
+def test_an_error_is_not_confirmed_by_being_the_majority(error: str, is_blamed: bool) -> None:
+    steps, exchanges, stored = [], [], None
+    for value, (text, commits) in enumerate([("saved", True), (error, True), (error, True), (error, False)] * 5, 100):
+        stored = value if commits else stored
+        exchanges.append(write_with(text, value, len(steps)))
+        steps += [("put", "x", str(value), None, "ok"), ("get", "x", None, str(stored), "ok")]
+    played = Played(history_of(steps), SimpleNamespace(exchanges=exchanges), (), None)
+    revised = reviewed(played, Test("raft", seed=1), [linearizable(kv())], Budget())
+    assert (check(revised.history, "kv").grade == "invalid") == is_blamed == (revised.question is None)
+
+
+@pytest.mark.parametrize(
+    ("unclear", "usual"),
+    [
+        ('{"code":7,"rev":N}', '{"code":0,"rev":N}'),
+        ('{"index":0}', '{"index":N}'),
+        ("VALUE", "VALUE N"),
+        ("no shard for x", "saved x"),
+    ],
+)
+def test_a_suggested_pattern_fits_later_runs_but_no_usual_response(unclear: str, usual: str) -> None:
+    exchanges = [write_with(usual.replace("N", str(number)), number + 10) for number in range(1, 9)]
+    exchanges.append(write_with(unclear.replace("N", "8"), 7))
+    pattern = eval(pattern_for(exchanges[-1], exchanges), {"re": re})
+    assert matches(pattern, Response(unclear.replace("N", "99")))
+    assert not any(matches(pattern, Response(each.text)) for each in exchanges[:-1])
+
+
+def test_advice_about_a_read_keeps_the_existing_declaration() -> None:
+    request = {"operation": 0, "kind": "read", "key": "x", "server": "n1", "request": "", "status": 200}
+    texts = {"missing": '{"code":4}', "value": '{"v":"7"}', "unrecognized": '{"v":""}'}
+    exchanges = [Exchange(text=text, meaning=meaning, **request) for meaning, text in texts.items()]
+    sentence = about_reads(exchanges[-1:], exchanges).sentence
+    assert "to `missing`" in sentence
+    assert 'value="{value}"' not in sentence

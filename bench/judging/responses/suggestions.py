@@ -1,0 +1,55 @@
+"""Suggests a pattern that matches a response and its later occurrences, but no response of another kind.
+
+response               other responses        pattern
+no shard for x                                'no shard for {key}'
+VALUE                  VALUE 7                re.compile('^VALUE$')
+busy at 17             busy at 18, …          re.compile('^busy at [1-9][0-9]*$')
+"""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from splitbrain.systems.stores.exchange import Exchange
+from splitbrain.systems.stores.responses import phrase_expression, quoted
+
+from .confirmation import MAX_STATUS_CODES
+from .forms import form_of
+
+COUNTER: Final = "{counter}"
+WILDCARDS: Final = {"{key}": r"\w+", "{value}": r"\w+", COUNTER: "[1-9][0-9]*"}
+"""A counter excludes 0, which may mean that the request failed."""
+
+
+def pattern_for(exchange: Exchange, exchanges: Sequence[Exchange]) -> str:
+    """Return the pattern as Python source. `exchanges` are all those of the run."""
+    if not exchange.text:
+        return '""'
+    form, _ = form_of(exchange)
+    parts = _generalized(exchange, [each for each in exchanges if form_of(each)[0] == form])
+    phrase = "".join(parts)
+    expression = phrase_expression(phrase)
+    is_part_of_another = any(expression.search(each.text) and not expression.fullmatch(each.text) for each in exchanges)
+    if COUNTER not in parts and not is_part_of_another:
+        return quoted(phrase)
+    source = "".join(WILDCARDS.get(part) or re.escape(part).replace("\\ ", " ") for part in parts)
+    return f"re.compile({quoted(f'^{source}$')})"
+
+
+def _generalized(exchange: Exchange, alike: Sequence[Exchange]) -> list[str]:
+    """Split the response, and replace the words that vary between responses of its form with placeholders."""
+    parts = _split(exchange)
+    rows = {each: row for each in alike if len(row := _split(each)) == len(parts)}
+    for position, part in enumerate(parts):
+        column = {each: row[position] for each, row in rows.items()}
+        if part == exchange.key:
+            parts[position] = "{key}"
+        elif exchange.kind != "read" and len(parts) > 1 and all(word == each.value for each, word in column.items()):
+            parts[position] = "{value}"
+        elif re.fullmatch(WILDCARDS[COUNTER], part) and len(set(column.values())) > MAX_STATUS_CODES:
+            parts[position] = COUNTER
+    return parts
+
+
+def _split(exchange: Exchange) -> list[str]:
+    return re.findall(r"\w+…?|\W+", exchange.text)
