@@ -14,19 +14,20 @@ ONE_IN: Final = 5
 def objection_to(tally: Tally, *, has_repeats: bool = False) -> str:
     """The reason why the campaign has tested too little to pass; "" if there is none.
 
-    Each kind of test is judged by itself too, so that the others cannot hide it. Runs that are listed as known do not
-    count, but each kind needs a run with a verdict.
+    Each configuration is also checked alone, so that the others cannot hide it. It includes all workloads that its
+    search chose. Runs that are listed as known do not count, but each configuration needs a run with a verdict.
     """
     if not tally.count:
         return "no new test was run" if has_repeats else "nothing was tested"
     groups = (group for group in tally.groups.values() if group.is_inconclusive and not group.known)
-    unexcused = sum((group.kinds for group in groups), Counter[KindOfTest]())
-    for kind, grades in sorted(tally.kinds.items()):
+    unexcused = sum((group.tests for group in groups), Counter[int]())
+    for place, configuration in sorted(tally.runs.items(), key=lambda item: item[1].kind):
+        kind, grades = configuration.kind, configuration.grades
         runs = f"{counted(grades.total(), 'run')} of {_name(tally, kind)}"
         if not any(grades[grade] for grade in ("valid", "invalid", "crashed")):
             return f"nothing was tested in {runs}"
-        if unexcused[kind] > max(1, grades.total() / ONE_IN):
-            return f"too many runs are inconclusive ({unexcused[kind]:,} of {runs})"
+        if unexcused[place] > max(1, grades.total() / ONE_IN):
+            return f"too many runs are inconclusive ({unexcused[place]:,} of {runs})"
     if unexcused.total() > tally.count / ONE_IN:
         return f"too many runs are inconclusive ({unexcused.total():,} of {tally.count:,})"
     return ""
@@ -34,5 +35,5 @@ def objection_to(tally: Tally, *, has_repeats: bool = False) -> str:
 
 def _name(tally: Tally, kind: KindOfTest) -> str:
     """The system, and the rest of the kind if the system has several."""
-    has_others = sum(each.system == kind.system for each in tally.kinds) > 1
+    has_others = sum(each.kind.system == kind.system for each in tally.runs.values()) > 1
     return plain(", ".join(filter(None, (tally.name_of(kind.system), *(kind[1:] if has_others else ())))))

@@ -38,14 +38,17 @@ class KindOfTest(NamedTuple):
 
 @dataclass
 class Runs:
-    """The runs of one test of the plan, which differ only in their seeds."""
+    """The runs of one test of the plan, whose `kind` is that of the first. A search may vary the workload later."""
 
+    kind: KindOfTest
+    grades: Counter[str] = field(default_factory=Counter)
     count: int = 0
     seconds: float = 0.0
     highest_seed: int = -1
 
     def add(self, row: Row) -> None:
         self.count += 1
+        self.grades[row.grade] += 1
         self.highest_seed = max(self.highest_seed, row.seed)
         self.seconds += row.seconds
 
@@ -145,7 +148,7 @@ class Tally:
         self.count += 1
         self.ended = max(self.ended, row.at)
         place, kind = self._kind_of(row)
-        self.runs.setdefault(place, Runs()).add(row)
+        self.runs.setdefault(place, Runs(kind)).add(row)
         self.kinds.setdefault(kind, Counter())[row.grade] += 1
         self.operations[row.system] += row.operations
         if row.tested is not None:

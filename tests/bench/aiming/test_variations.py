@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from splitbrain import Outline, Plan, Scene, Test, run
 from splitbrain.bench.aiming.walks import walking
 from splitbrain.bench.campaign.counting.causes import causes_of
+from splitbrain.bench.campaign.counting.inconclusive import objection_to
 from splitbrain.bench.campaign.counting.tally import Tally
 from splitbrain.bench.campaign.running.job import Job, carry_out, without_result
 from splitbrain.bench.campaign.running.plan import CampaignPlan
@@ -128,6 +129,15 @@ def test_naming_the_default_workload_keeps_it(arguments, uses_kv, tmp_path, monk
     assert command(["campaign", *arguments, *size]) == 0
     lines = next(tmp_path.rglob("results.jsonl")).read_text().splitlines()
     assert any(json.loads(line)["workload"] == "kv" for line in lines) == uses_kv
+
+
+@pytest.mark.parametrize(("configurations", "objects"), [(1, False), (2, True)])
+def test_only_a_configured_workload_needs_its_own_conclusive_run(configurations, objects):
+    tally = Tally(variants=[""] * configurations)
+    for number in range(0, 40, 2):
+        tally.add(replace(without_result(Job(number=number, test=Test("paxos")), "valid", ""), cause=""))
+    tally.add(without_result(Job(number=41, test=Test("paxos", workload="kv")), "vacuous", "too few operations"))
+    assert bool(objection_to(tally)) == objects
 
 
 @pytest.mark.slow
