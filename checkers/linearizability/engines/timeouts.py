@@ -63,8 +63,11 @@ def search(columns: RegisterColumns, limits: Limits) -> SearchResult:
                 break
             searches.append((is_relaxed, width * GROWTH))
         budget *= GROWTH
-        if reason := _limit_reached(limits, spent):
-            return replace(general, reason=reason, configurations=spent)
+        if limits.left == 0:
+            return replace(general, reason=Reason.TIME, configurations=spent)
+        if limits.configurations is not None and spent >= limits.configurations:
+            # The limit is for the states held at once, and the general search has had only a fraction of it.
+            return kernel.search(columns, limits)
 
 
 def refuted_at(columns: RegisterColumns, limits: Limits) -> int | None:
@@ -112,12 +115,6 @@ def counters_of(columns: RegisterColumns) -> "array[int] | None":
         shared = sum(1 << bit for bit, values in value_sets if changes_value and columns.b[operation] in values)
         counters[operation] = 1 << classes.index(class_of[operation]) | shared
     return counters
-
-
-def _limit_reached(limits: Limits, configurations: int) -> Reason:
-    if limits.configurations is not None and configurations >= limits.configurations:
-        return Reason.CONFIGURATIONS
-    return Reason.TIME if limits.left == 0 else Reason.NONE
 
 
 def _linearization(columns: RegisterColumns, counters: "array[int]", updates: Iterable[tuple[int, int]]) -> list[int]:

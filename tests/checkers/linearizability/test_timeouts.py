@@ -107,3 +107,12 @@ def test_counting_decides_histories_on_which_the_general_search_stalls() -> None
         assert timeouts.search(columns, Limits(configurations=5_000_000)).valid is not None
         limited = timeouts.search(columns, Limits(configurations=28_100))
         assert limited.reason is Reason.CONFIGURATIONS
+
+
+def test_a_limit_that_suffices_for_the_general_search_still_suffices(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(timeouts, "FIRST_CONFIGURATIONS", 4)
+    monkeypatch.setattr(timeouts, "CONFIGURATIONS_PER_OPERATION", 0)
+    for seed in range(20):
+        columns = register(seed, size=70, values=4, clients=3, timed_out=0.25, stale=0.3)
+        general = kernel.search(columns)
+        assert timeouts.search(columns, Limits(configurations=general.configurations + 1)).valid == general.valid
