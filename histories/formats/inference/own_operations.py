@@ -83,6 +83,15 @@ def _outcomes_and_identities(sample: Sample) -> None:
     ask_about_retries(sample)
 
 
+def _thing_as_key(sample: Sample) -> None:
+    """`deposit item=a arg=5` already has an input, so an `item` in every record may be the key."""
+    draft, value = sample.draft, sample.having("value")
+    if draft.having("key") or draft.is_given("key") or draft.is_given("value"):
+        return
+    if value.is_thing and value.suggests("key") and None not in value.asked and sample.having("input").inputs():
+        draft.choose(f"what `{value.name}` is", [{"key": value.name, "value": ""}, {"value": value.name}])
+
+
 def _flag_as_answer(sample: Sample) -> None:
     """`contains in=3 found=true` has its answer in the flag."""
     draft, flag = sample.draft, sample.having("found")
@@ -144,6 +153,7 @@ RULES: Final = (
     _named_parts,
     _named_values,
     _outcomes_and_identities,
+    _thing_as_key,
     _flag_as_answer,
     _outcome_as_answer,
     _other_fields,
