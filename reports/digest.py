@@ -112,7 +112,7 @@ def counterexample(record: RunRecord, violation: Violation, width: int) -> list[
 def _without_message(row: TableRow, violation: Violation) -> TableRow:
     """The verdict has the message of a crash or a violation, so its row only marks when it happened."""
     if row.is_failure and row.kind in ("crash", "violation"):
-        return replace(row, cells=Cells(row.cells.place, violation.label))
+        return replace(row, cells=Cells(row.cells.place, violation.label, code=row.cells.code))
     return row
 
 

@@ -48,6 +48,8 @@ class Step(NamedTuple):
     lines: Sequence[Line] = ()
     connection: int = 0
     offsets: range = range(0)
+    file_call: int = 0
+    """The `number` of a `FileCall`."""
 
 
 @dataclass(frozen=True)

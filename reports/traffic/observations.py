@@ -17,6 +17,8 @@ class FileCall(Struct, frozen=True, gc=False):
 
     A sync without a path is one of all files, or of a mapping. `takes` is its duration if that is known, and
     `is_cut_short` says that the server was killed before its end.
+
+    `number` counts the server's calls from 1. It identifies a call in a replay, because several may have the same time.
     """
 
     server: str
@@ -30,6 +32,7 @@ class FileCall(Struct, frozen=True, gc=False):
     is_stopped: bool = False
     takes: int | None = None
     is_cut_short: bool = False
+    number: int = 0
 
 
 class Traffic(NamedTuple):

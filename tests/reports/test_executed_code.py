@@ -83,8 +83,8 @@ def test_a_thread_keeps_its_message_while_it_waits_for_the_disk() -> None:
 
 
 def test_a_file_call_shows_the_lines_up_to_it_unless_it_was_not_recorded() -> None:
-    calls = [FileCall("n2", time * MS, "write", "log") for time in (10, 11)]
-    trace = trace_of((), (ran(1, 2), Step("file", 10 * MS, 1), ran(1, 3)), calls)
+    calls = [FileCall("n2", time * MS, "write", "log", number=number) for number, time in ((1, 10), (2, 11))]
+    trace = trace_of((), (ran(1, 2), Step("file", 10 * MS, 1, file_call=1), ran(1, 3)), calls)
     found = [(event.kind, lines_of(event)) for event in trace.events if event.node == "n2"]
     assert found == [("timer", [2, 3]), ("file", [2]), ("file", [])]
 

@@ -89,6 +89,42 @@ def test_the_command_names_functions_without_namespaces(command: str) -> None:
     assert re.search(rb"replica\.\w+:\d+ (get|set)", done.stdout)
 
 
+def test_cleanup_code_that_two_branches_share_marks_neither() -> None:
+    _, trace = failure(BUILDS["C++"][0])
+    writes = [event for event in trace.events if markers(trace, event) == {"write"}]
+    assert writes
+    assert not [line for event in writes for line in executed(trace, event).values() if "store.get" in line]
+
+
+def build_with_write_handler(*statements: str) -> str:
+    """Return a command that builds the C server with more lines in `set`."""
+    require("cc")
+    Path("statements").write_text("".join(f"{statement}\n" for statement in statements))
+    return f"sed -i '/[/] write/r statements' replica.c && {C} -include fcntl.h"
+
+
+def test_file_calls_at_the_same_time_keep_their_own_lines() -> None:
+    statements = {
+        "create": 'int file = creat("new", 0600);',
+        "write": 'write(file, "x", 1);',
+        "rename": 'rename("new", "data");',
+        "sync": "fsync(file);",
+    }
+    _, trace = failure(build_with_write_handler(*statements.values()))
+    source = Path("replica.c").read_text().splitlines()
+    events = [event for event in trace.events if event.kind == "file" and event.code]
+    assert len({(event.node, event.time) for event in events}) < len(events)
+    assert {(call.call, source[call.at.line - 1]) for event in events for call in event.files} == {*statements.items()}
+
+
+def test_the_terminal_shows_the_line_of_a_crash() -> None:
+    require("cc")
+    build(build_with_write_handler("_exit(3);"), Path.cwd())
+    environment = os.environ | {"SPLITBRAIN_VERBOSE": "0", "COLUMNS": "160"}
+    done = subprocess.run([sys.executable, "-m", "splitbrain", *RUN.split()], env=environment, capture_output=True)
+    assert re.search(rb"(?m)^>.* crash +replica\.c:14 set$", done.stdout), done.stdout.decode()
+
+
 def test_requests_that_are_read_together_are_labeled_as_a_burst() -> None:
     Path("pause.json").write_text(json.dumps([{"family": "pause", "on": "n1", "at": "2ms", "lasts": "15ms"}]))
     result, trace = failure(C, faults="pause.json", clients=6)

@@ -123,9 +123,18 @@ def _inlined_calls(unit: Any, files: Mapping[int, str], check_time: Callable[[],
             continue
         check_time()
         call = _attributes(entry)
-        if call.get("DW_AT_call_file") in files and call.get("DW_AT_call_line"):
+        if call.get("DW_AT_call_file") in files and call.get("DW_AT_call_line") and not _is_destructor(entry):
             address = call.get("DW_AT_entry_pc") or call.get("DW_AT_low_pc") or _first_range(unit, call)
             yield Statement(address, files[call["DW_AT_call_file"]], call["DW_AT_call_line"], is_inlined_call=True)
+
+
+def _is_destructor(entry: Any) -> bool:
+    """Compilers merge the cleanup code of several branches, and give it the line of only one of them."""
+    for reference in ("DW_AT_abstract_origin", "DW_AT_specification"):
+        if reference in entry.attributes:
+            return _is_destructor(entry.get_DIE_from_attribute(reference))
+    name = _attributes(entry).get("DW_AT_name")
+    return isinstance(name, bytes) and name.startswith((b"~", b"drop_in_place"))
 
 
 def _first_range(unit: Any, call: Mapping[str, Any]) -> int:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from enum import IntEnum
 from io import BytesIO
+from itertools import count
 from pathlib import Path
 from typing import Final
 
@@ -71,6 +72,7 @@ class Recorder:
         self._located: dict[str, str] = {}
         self._bytes_read: Counter[int] = Counter()
         self._file_times: deque[int] = deque()
+        self._file_numbers = count(1)
         self._slice_start = 0
         self._restarted: int | None = None
         self._window = ""
@@ -145,7 +147,7 @@ class Recorder:
             elif mark == _Mark.SEND:  # Data leaves at the end of the slice.
                 yield Step("send", slice_end, task, connection=self._connection_of(subject))
             elif mark == _Mark.FILE:
-                yield Step("file", self._file_times.popleft(), task)
+                yield Step("file", self._file_times.popleft(), task, file_call=next(self._file_numbers))
             else:
                 yield Step(_PLAIN_STEPS[mark], time, task)
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from ..observed import Observed
 
 SLICE_NS: Final = 2 * MILLISECOND
-"""Syncs and suspensions have the time at which the server's time slice ended, up to this long after their step."""
+"""A suspension has the time at which the server's time slice ended, up to this long after its step."""
 
 
 @dataclass(frozen=True)
@@ -55,6 +55,9 @@ class _Position(NamedTuple):
     def lines_of_task(self, part: slice) -> list[Line]:
         return _lines(step for step in self.activity.steps[part] if step.task == self.step.task)
 
+    def lines_leading_here(self) -> Executed:
+        return Executed(self.activity, self.lines_of_task(slice(self.offset + 1)), ends_at_event=True)
+
 
 class Attribution:
     def __init__(self, observed: "Observed") -> None:
@@ -71,6 +74,7 @@ class Attribution:
 
         self._readers: dict[Transfer, list[Activity]] = {}
         self._sends: dict[tuple[str, int, int], _Position] = {}
+        self._file_calls: dict[tuple[str, int], _Position] = {}
         self._positions: defaultdict[tuple[str, str], list[_Position]] = defaultdict(list)
         for server, steps in observed.execution.steps.items():
             accepted = {stream[0].connection for stream in self._streams.values() if stream[0].dialler != server}
@@ -106,8 +110,8 @@ class Attribution:
                 return self._before_send(transfer)
             case int(index):
                 return self._of_operation(index, is_request=ref.stage == "invoke")
-            case FileCall() as call if call.path:
-                return self._leading_to(call.server, "file", call.time, SLICE_NS if call.call == "sync" else 0)
+            case FileCall() as call if position := self._file_calls.get((call.server, call.number)):
+                return position.lines_leading_here()
             case InjectedFault(family="stall", targets=(server, *_)):
                 return self._leading_to(server, "suspend", ref.time, SLICE_NS)
             case FaultEnd(InjectedFault(family="stall", targets=(server, *_)) as fault):
@@ -128,6 +132,8 @@ class Attribution:
             self._positions[activity.server, step.kind].append(position)
             if step.kind == "send":
                 self._sends[activity.server, step.connection, step.time] = position
+            elif step.kind == "file":
+                self._file_calls[activity.server, step.file_call] = position
 
     def _send_of(self, transfer: Transfer) -> _Position | None:
         is_control = transfer in self._messages.control
@@ -203,9 +209,7 @@ class Attribution:
 
     def _leading_to(self, server: str, kind: str, time: int, tolerance: int) -> Executed | None:
         position = self._last_step(server, kind, time, tolerance)
-        if position is None:
-            return None
-        return Executed(position.activity, position.lines_of_task(slice(position.offset + 1)), ends_at_event=True)
+        return position.lines_leading_here() if position else None
 
     def _after_suspension(self, server: str, suspended: int) -> Executed | None:
         position = self._last_step(server, "suspend", suspended, SLICE_NS)
