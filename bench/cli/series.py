@@ -54,6 +54,7 @@ class Series:
         self._begun = monotonic()
         self._verbose = verbosity() == "verbose"
         self._unpassed: Counter[bool] = Counter()
+        self._unlisted = 0
         self.runs = runs
         self.until_failure = until_failure
         self._early: dict[int, Row] = {}
@@ -109,11 +110,10 @@ class Series:
         if self._verbose:
             show([*totals(self.tally, verbose=True), Line(counted(self.tally), "strong")])
             return
-        unlisted = sum(max(0, count - LISTED[failed]) for failed, count in self._unpassed.items())
         elsewhere = "" if self.runs == Path("runs") else f" --runs-dir {shell.quote(str(self.runs))}"
-        if unlisted:
+        if self._unlisted:
             advice = f"see `splitbrain list runs{elsewhere}`, or run with -v"
-            self._print([Line(f"… and {unlisted:,} more: {advice}", "dim")])
+            self._print([Line(f"… and {self._unlisted:,} more: {advice}", "dim")])
         if self.failure is None or self.tally.coverage:
             self._print([*totals_table(self.tally), *totals(self.tally)])
         else:
@@ -151,6 +151,7 @@ class Series:
         else:
             explained = row is self.failure and row.directory and not row.warnings
             listed = not row.passed and not explained and self._unpassed[failed] <= LISTED[failed]
+            self._unlisted += not (row.passed or explained or listed or row.is_doubted)
         is_foretold = self._foretold is not None and self._foretold.number == row.number
         if listed or row.is_doubted:
             self._print(list(row_lines(row)))

@@ -1,6 +1,7 @@
 """A series does not pass with an inconclusive run, and points to `campaign` if that command would."""
 
 import pytest
+from msgspec.structs import replace
 
 from splitbrain import Test
 from splitbrain.bench.campaign.running.job import Job, without_result
@@ -19,3 +20,14 @@ def test_the_hint_appears_only_if_a_campaign_would_pass(others, exit_code, has_h
     series.close()
     assert series.exit_code == exit_code
     assert ("`splitbrain campaign` allows up to 20%" in capsys.readouterr().out) == has_hint
+
+
+def test_a_listed_run_is_not_counted_as_omitted(tmp_path, capsys):
+    series = Series("paxos", tmp_path, 5, until_failure=False)
+    for number in range(5):
+        row = without_result(Job(number=number, test=Test("paxos", seed=number)), "unknown", "a reason")
+        series.tell(replace(row, doubts=("unclear-response",)))
+    series.close()
+    output = capsys.readouterr().out
+    assert output.count("INCONCLUSIVE") == 5
+    assert "more: see" not in output
