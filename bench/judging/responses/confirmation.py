@@ -51,24 +51,19 @@ def unconfirmed_guesses(history: History, exchanges: Sequence[Exchange]) -> list
 
 
 def contested_guesses(history: History, exchanges: Sequence[Exchange]) -> list[Exchange]:
-    """Return the guessed acknowledgements whose form has a rival, so that even a majority does not confirm them.
+    """Return the guesses whose form has a rival, so that even a majority does not confirm them.
 
-    Two forms are rivals if both have witnesses, and one server sends both for the same kind of request, even without
-    faults. Then `saved` and `leadership lost` cannot be told apart, because the error may be the more common one.
+    Two forms are rivals if both have witnesses, and the store sends both for similar requests, even without faults.
+    Then `saved` and `leadership lost` cannot be told apart, because the error may be the more common one.
     """
-    acknowledgements = [each for each in exchanges if each.meaning == "ok"]
-    if all(each.certainty != "guess" for each in acknowledgements):
-        return []
-    samples = _split_by_codes(map(_Facts(history).sample, acknowledgements))
-    witnessed = {each.form for each in samples if each.is_witness}
-    fault_free = {each.form for each in samples if each.is_fault_free}
-    comparable = (each for each in samples if each.form in witnessed & fault_free and each.is_new_key is not None)
-    rivals: set[Form] = set()
-    for group in _grouped(comparable, lambda each: (each.exchange.server, each.exchange.kind, each.is_new_key)):
-        forms = {each.form for each in group}
-        if len(forms) > 1:
-            rivals |= forms
-    return [each.exchange for each in samples if each.form in rivals and each.exchange.certainty == "guess"]
+    facts = _Facts(history)
+    meanings = {each.meaning for each in exchanges if each.certainty == "guess"} & {"ok", "missing", "mismatch"}
+    contested: list[Exchange] = []
+    for group in _grouped((facts.sample(each) for each in exchanges if each.meaning in meanings), _purpose):
+        samples = _split_by_codes(group)
+        rivals = _rival_forms(samples)
+        contested += (each.exchange for each in samples if each.form in rivals and each.exchange.certainty == "guess")
+    return contested
 
 
 def written_by(operation: Operation) -> set[str]:
@@ -188,6 +183,21 @@ def _with_usual_form(samples: Sequence[_Sample]) -> list[_Sample]:
     if fault_free and form not in fault_free:
         return []
     return [each for each in samples if each.form == form]
+
+
+def _rival_forms(samples: Sequence[_Sample]) -> set[Form]:
+    witnessed = {each.form for each in samples if each.is_witness}
+    candidates = witnessed & {each.form for each in samples if each.is_fault_free}
+    if samples[0].exchange.meaning != "ok":
+        return candidates if len(candidates) > 1 else set()
+    # An acknowledgement may depend on the server and the request, as `created` and `updated` do.
+    comparable = (each for each in samples if each.form in candidates and each.is_new_key is not None)
+    rivals: set[Form] = set()
+    for group in _grouped(comparable, lambda each: (each.exchange.server, each.exchange.kind, each.is_new_key)):
+        forms = {each.form for each in group}
+        if len(forms) > 1:
+            rivals |= forms
+    return rivals
 
 
 def _split_by_codes(samples: Iterable[_Sample]) -> list[_Sample]:

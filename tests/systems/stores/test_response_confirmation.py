@@ -26,7 +26,7 @@ from splitbrain import (
     linearizable,
 )
 from splitbrain.bench.judging.played import Played
-from splitbrain.bench.judging.responses.confirmation import unconfirmed_guesses
+from splitbrain.bench.judging.responses.confirmation import contested_guesses, unconfirmed_guesses
 from splitbrain.bench.judging.responses.questions import about_reads
 from splitbrain.bench.judging.responses.review import reviewed
 from splitbrain.bench.judging.responses.suggestions import pattern_for
@@ -173,3 +173,12 @@ def test_advice_about_a_read_keeps_the_existing_declaration() -> None:
     sentence = about_reads(exchanges[-1:], exchanges).sentence
     assert "to `missing`" in sentence
     assert 'value="{value}"' not in sentence
+
+
+def test_two_forms_of_a_missing_key_contest_each_other() -> None:
+    texts = ["key not found", "leader not found", "leader not found"]
+    request = {"kind": "read", "key": "x", "server": "n1", "request": "", "meaning": "missing", "certainty": "guess"}
+    exchanges = [Exchange(operation=index, text=text, **request) for index, text in enumerate(texts)]
+    history = history_of([("read", "x", None, None, "ok")] * 3)
+    assert contested_guesses(history, exchanges) == exchanges
+    assert contested_guesses(history, exchanges[:1]) == []

@@ -80,7 +80,9 @@ def test_the_warm_up_waits_for_a_store_with_stale_reads(named: Name) -> None:
 
 
 def test_a_counterexample_has_its_raw_responses_and_no_guess(named: Name) -> None:
-    result: RunResult = run(named(declared("constants", "drops-writes", 1)), seed=1, clients=1, **FAULT_FREE)
+    # The phrase NOT_FOUND would also match SHARD_NOT_FOUND, and the run cannot tell which of the two is the error.
+    system = declared("constants", "drops-writes", 1, missing="KEY_NOT_FOUND")
+    result: RunResult = run(named(system), seed=1, clients=1, **FAULT_FREE)
     assert result.grade == "invalid"
     assert {each.text.split()[0] for each in result.record.responses} == {"PUT_SUCCESS", "KEY_NOT_FOUND"}
     assert "'KEY_NOT_FOUND'" in result.explain()
