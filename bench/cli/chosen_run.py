@@ -16,7 +16,7 @@ def choose_run(name: str | None, runs: Path) -> Path:
     directory, reason = _latest_failure(runs) if name is None else (find_run(name, runs), "")
     path = Path(shown_path(directory.resolve()))  # `latest` may move while the command runs.
     if name is None or path.absolute() != Path(name).absolute():
-        show([Line(f"Run: {path}" + (f" ({reason})" if reason else ""), "dim")])
+        show([Line(f"Run: {path.as_posix()}" + (f" ({reason})" if reason else ""), "dim")])
     return path
 
 

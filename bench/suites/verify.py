@@ -26,9 +26,11 @@ from ..aiming.strategies import STRATEGIES
 from ..allowance import Allowance
 from ..definition.test import RunArguments, Test, from_keywords
 from ..directories.directory import REPORT, place
+from ..driving.driver import BY_USER
 from ..driving.plan_kind import strategy_name
 from ..driving.replay_command import replay_command
 from ..investigation import Investigation, NotSaved
+from ..judging.grades import CHECK_INTERRUPTED
 from ..present_date import with_date_fallback
 from ..run import Recording, RunResult, run, store
 from ..second_failures import may_lack_requests, second_failure_lines
@@ -78,7 +80,10 @@ def verify(
         raise type(error)(*error.args) from None
     record = result.record
     if record.grade == "interrupted":
-        raise KeyboardInterrupt(record.sentence)  # A limit of the simulator also ends a run, and names its remedy.
+        if result.interrupted or record.sentence in (BY_USER, CHECK_INTERRUPTED):
+            raise KeyboardInterrupt(record.sentence)
+        # A limit of the simulator fails this test, but must not end the session.
+        raise AssertionError(for_stdout("\n".join((printable(record.sentence), "", *_again(result)))))
     if _passes(result):
         _note_excuses(result)
         for caveat in record.caveats:

@@ -54,6 +54,20 @@ def test_udp_stops_the_run_without_a_verdict() -> None:
     assert "used UDP, which can be simulated only with Linux namespaces: " in output
 
 
+def test_udp_fails_one_test_and_the_pytest_session_continues() -> None:
+    server = Path("kvserver.py")
+    server.write_text(UDP_ON_WRITE + server.read_text())
+    Path("test_kvstore.py").write_text(
+        "from splitbrain import verify\n"
+        "def test_store(): verify('kvstore:system', faults='none', seed=1, operations=20)\n"
+        "def test_next(): pass\n"
+    )
+    words = [sys.executable, confine.__file__, "docker", sys.executable, "-m", "pytest", "-q"]
+    output = subprocess.run(words, capture_output=True, text=True).stdout
+    assert "the run could not continue: n1 used UDP" in output
+    assert "1 failed, 1 passed" in output
+
+
 def test_compose_is_refused() -> None:
     splitbrain("new shop --kind compose")
     code, output = splitbrain("run shop/compose.yaml --mode simulated", "pod")

@@ -60,6 +60,19 @@ os.chdir(os.environ["HOME"]); print([(each.name, each.is_dir(follow_symlinks=Fal
 open("cache/large", "a").write("x"); print(os.path.getsize("cache/large"))
 os.rename("cache/small", "moved"); print(os.listdir("cache"), open("moved").read(), os.getcwd())
 """,
+    "a folder link in the home": """
+os.chdir(os.environ["HOME"]); open("folder-link/small", "w").write("new"); print(open("cache/small").read())
+""",
+    "a file link in the home": """
+os.chdir(os.environ["HOME"]); open("file-link", "w").write("new"); print(open("file-link").read())
+print(os.readlink("file-link")); os.unlink("file-link"); print(open("cache/large").read())
+""",
+    "new links": """
+os.symlink(os.environ["HOME"], "/tmp/own"); open("/tmp/own/cache/small", "w").write("new")
+print(open("/tmp/own/folder-link/../cache/small").read(), os.path.isdir("/tmp/../usr"))
+os.symlink("own-loop", "/tmp/own-loop"); attempt(open, "/tmp/own-loop/x"); os.unlink("/tmp/own-loop")
+attempt(os.stat, "/tmp/own/missing/../cache"); attempt(os.rmdir, "/tmp/own/folder-link/")
+""",
     "unix addresses": """
 for name in ("/tmp/own", "/tmp/" + "long" * 20, "/sys/nodes/own", "relative", "\\0own"):
     one, other = (socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) for _ in range(2))
@@ -95,6 +108,8 @@ def test_programs_see_the_same_machine(name: str, tmp_path: Path, monkeypatch: p
     cache.mkdir(parents=True)
     for file, text in contents.items():
         (cache / file).write_text(text)
+    (cache.parent / "folder-link").symlink_to("cache")
+    (cache.parent / "file-link").symlink_to("cache/large")
     monkeypatch.setenv("HOME", str(cache.parent))
     outputs = {}
     for isolation in ISOLATIONS:

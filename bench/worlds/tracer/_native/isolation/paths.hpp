@@ -66,16 +66,15 @@ public:
     std::string folder_of(uint32_t host) const { return hosts_ + "/" + inet_ntoa({host}); }
     bool is_private(const std::string& real) const { return below(hosts_, real).has_value(); }
 
-    // The path must be absolute, as `join_path` returns it.
-    std::string to_real(uint32_t host, const std::string& path, Access access) {
+    // The path must be absolute, as `join_path` returns it. `links` counts the symbolic links that led to it.
+    std::string to_real(uint32_t host, const std::string& path, Access access, int links = 0) {
         if (auto rest = below(workspace, path)) return workspace_ + *rest;
         if (below("/proc", path)) return in_proc(path, access);
         if (owner_of_folders(host) != no_host) {
-            if (auto rest = below("/var/run", path)) return to_real(host, "/run" + *rest, access);
-            if (auto rest = below("/var/lock", path)) return to_real(host, "/run/lock" + *rest, access);
+            if (auto rest = below("/var/run", path)) return to_real(host, "/run" + *rest, access, links);
+            if (auto rest = below("/var/lock", path)) return to_real(host, "/run/lock" + *rest, access, links);
             for (const PrivateFolder& folder : private_folders)
-                if (auto rest = below(folder.virtual_path, path))
-                    return resolve_in(folder, prepared(host, folder), *rest, access);
+                if (auto rest = below(folder.virtual_path, path)) return in_private(host, folder, *rest, access, links);
         }
         if (auto rest = below("/sys", path)) return sys_ + *rest;
         return path;
@@ -101,6 +100,31 @@ private:
         check(mkdir(own.c_str(), 0700), own + " cannot be created");
         if (folder.contents) chmod(own.c_str(), 01777);
         add_placeholders(folder, to_real(no_host, folder.virtual_path, Access::read), own);
+        return own;
+    }
+
+    // The real path for `rest`, such as "/a/b" or "". Links are followed here, because the kernel would go on through
+    // a placeholder: with ~/.config -> dotfiles, writing ~/.config/x would change the user's real file.
+    std::string in_private(uint32_t host, const PrivateFolder& folder, std::string rest, Access access, int links) {
+        constexpr int most_links = 40;  // as in Linux, which reports the loop
+        std::string own = prepared(host, folder);
+        while (!rest.empty()) {
+            std::string parent = own, name = rest.substr(1, rest.find('/', 1) - 1);
+            auto continue_at = [&](const std::string& path, int followed) {
+                return to_real(host, join_path(path[0] == '/' ? "/" : to_virtual(parent), path), access, followed);
+            };
+            rest.erase(0, name.size() + 1);
+            own += "/" + name;
+            if (name == ".." && ::access(own.c_str(), F_OK) == 0) return continue_at(name + rest, links);
+            std::string entry = resolve_placeholder(folder, own, rest.empty() ? access : Access::read);
+            if (std::string target = target_of(entry); !target.empty()) {
+                if (links == most_links) return entry + rest;
+                std::string destination = continue_at(to_virtual(target) + rest, links + 1);
+                // A call such as unlink means the last link itself. For other calls, its target has now been copied.
+                return rest.empty() || rest == "/" ? entry + rest : destination;
+            }
+            if (entry != own) return entry + rest;
+        }
         return own;
     }
 

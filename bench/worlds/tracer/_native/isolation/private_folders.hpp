@@ -45,7 +45,7 @@ inline void add_placeholders(const PrivateFolder& folder, const std::string& rea
 }
 
 inline bool needs_copy(const PrivateFolder& folder, const std::string& name, const struct stat& entry, Access access) {
-    if (S_ISLNK(entry.st_mode)) return access == Access::write;
+    if (S_ISLNK(entry.st_mode)) return access == Access::write || !folder.contents;
     if (S_ISREG(entry.st_mode)) return access == Access::write || entry.st_size <= largest_copy;
     return !folder.contents || (folder.contents == Contents::runtime_files && !is_lasting(name));
 }
@@ -67,22 +67,17 @@ inline void copy_entry(const PrivateFolder& folder, const std::string& real, con
     utimensat(AT_FDCWD, own.c_str(), times, AT_SYMLINK_NOFOLLOW);
 }
 
-// The real path for `rest`, such as "/a/b" or "", in the private folder that is stored at `own`.
-inline std::string resolve_in(const PrivateFolder& folder, std::string own, std::string rest, Access access) {
-    while (!rest.empty()) {
-        std::string name = rest.substr(1, rest.find('/', 1) - 1);
-        rest.erase(0, name.size() + 1);
-        own += "/" + name;
-        std::string real = placeholder_target(own);
-        if (real.empty()) continue;
-        struct stat entry;
-        if (lstat(real.c_str(), &entry) < 0)
-            unlink(own.c_str());
-        else if (needs_copy(folder, name, entry, rest.empty() ? access : Access::read))
-            copy_entry(folder, real, own, entry);
-        else
-            return real + rest;
-    }
+// Returns the real entry if `own` is a placeholder that needs no copy. Otherwise returns `own`, which then is none.
+inline std::string resolve_placeholder(const PrivateFolder& folder, const std::string& own, Access access) {
+    std::string real = placeholder_target(own);
+    if (real.empty()) return own;
+    struct stat entry;
+    if (lstat(real.c_str(), &entry) < 0)
+        unlink(own.c_str());
+    else if (needs_copy(folder, own.substr(own.rfind('/') + 1), entry, access))
+        copy_entry(folder, real, own, entry);
+    else
+        return real;
     return own;
 }
 
