@@ -14,7 +14,7 @@ from splitbrain.nemesis.handwritten import is_plan
 from splitbrain.nemesis.selection import PLANNER
 
 from ..allowance import Allowance
-from ..definition.catalogue import may_load
+from ..definition.catalogue import may_load, without_loading
 from ..definition.own_files import hashes, module_file
 from ..definition.paths import command_from, name_from, path_from
 from ..definition.project import ISOLATED, changes_tests
@@ -55,7 +55,8 @@ def recorded_here(directory: Path) -> Recorded:
 
 def use_recorded_isolation(directory: Path) -> None:
     """Simulate with the isolation of this stored run until the current command ends."""
-    isolation = read_recorded(directory).provenance.host.get("isolation")
+    with without_loading():  # Importing the local adapter now would hide the one in a bundle.
+        isolation = read_recorded(directory).provenance.host.get("isolation")
     click.get_current_context().with_resource(as_recorded(isolation))
 
 
