@@ -43,12 +43,12 @@ class Efforts:
         tried = f"{len(sites.tried):,} of {counted(len(sites.seen), 'crash point')}"
         stopped = f"stopped servers at {tried}" if sites.seen else "saw no file changes"
         sizes = ", ".join(
-            f"{walks:,} of them used {servers} servers" for servers, walks in sorted(self.with_servers.items())
+            f"{counted(walks, 'run')} used {servers} servers" for servers, walks in sorted(self.with_servers.items())
         )
         larger = f" ({sizes})" if sizes else ""
         stall_points = counted(len(sites.stalled), "location")
         churn_runs = counted(runs["walk"], "run")
-        churn = f"changed which servers form the majority, {counted(self.scenes, 'time')} in all{larger}"
+        churn = f"tested {counted(self.scenes, 'quorum change')}{larger}"
         parts: dict[RunKind, str] = {
             "aimed": f"{counted(runs['aimed'], 'crash-point run')} {stopped}",
             "walk": f"{churn_runs} {churn}",

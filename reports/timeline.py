@@ -4,7 +4,7 @@ Each operation has its own bar. Only in a long run, those that share a pixel are
 """
 
 from collections import defaultdict
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from html import escape
 from itertools import count
@@ -94,6 +94,7 @@ def timeline(
     evidence: Evidence | None,
     *,
     cycle: bool = False,
+    has_result: Callable[[Operation], bool] = lambda _: False,
 ) -> Markup:
     """The operations, with the evidence in red. With `cycle`, its transactions are named and joined by arrows."""
     clients = sorted({names[each.process] for each in operations}, key=lambda name: (len(name), name))
@@ -120,7 +121,7 @@ def timeline(
     indexes = set() if evidence is None else {evidence.culprit, *(each.index for each in evidence.operations[-100:])}
     if evidence is not None:
         proof = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
-        parts += (_proof(axis, each, row) for each, row in proof)
+        parts += (_proof(axis, each, row, has_result=has_result(each)) for each, row in proof)
         parts += _cycle(axis, evidence, proof) if cycle else ()
     if not cycle:
         keyed = len({each.key for each in operations}) > 1
@@ -220,8 +221,8 @@ def _labels(axis: Axis, operations: Sequence[Operation], row: int, keyed: bool, 
         yield f'<text class="{css_class}" x="{x + 3}" y="{row * ROW + 16}">{escape(text)}</text>'
 
 
-def _proof(axis: Axis, operation: Operation, row: int) -> str:
-    title = escape(clipped(f"{keyed_request(operation)}: {answer(operation)}", 200))
+def _proof(axis: Axis, operation: Operation, row: int, *, has_result: bool) -> str:
+    title = escape(clipped(f"{keyed_request(operation)}: {answer(operation, has_result=has_result)}", 200))
     bar = (axis.x(operation.invoked), axis.x(operation.completed) + 2)
     return f'<path class="proof" d="{_path(row, [bar])}"><title>{title}</title></path>'
 

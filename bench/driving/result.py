@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.advice.lints import nothing_acknowledged
 from splitbrain.checkers.stats import ERRORS, commonest_errors, frequent_errors
 from splitbrain.checkers.verdict import Validity
 from splitbrain.reports.clients import client_names, renamed
@@ -56,6 +57,9 @@ def record_of(
     )
     grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
     reason_code = "" if graded == of_world else _reason_code(graded, found, played)
+    if grade in ("invalid", "crashed"):  # "Nothing to check" would seem to contradict the verdict.
+        superseded = set(nothing_acknowledged(played.history.outline))
+        warnings = [warning for warning in warnings if warning not in superseded]
     is_stopped_by_failure = grade in ("invalid", "crashed") and (test.heal_on_violation or test.stop_on_violation)
     if not is_stopped_by_failure:
         warnings = (*warnings, *(each.text for each in missed_faults(measured)))

@@ -1,12 +1,13 @@
 """Describes the effects of an event: exceptions, role changes, state changes, disk writes and sent messages."""
 
+import math
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from msgspec import UNSET
 
 from ..words import clipped, counted
-from .conditions import conditions_of
+from .conditions import Condition, conditions_of
 from .message_fields import is_short, message_fields
 from .row_context import RowContext
 from .schema import AFTER_SYNC, COMPLETES, Change, Event, FileCall, Json, Send
@@ -55,9 +56,9 @@ def effects_of(event: Event, context: RowContext) -> Effects:
         if not main and event.changes:
             main = [f"sets {_listed([path_text(change.path) for change in event.changes])}"]
         elif not main:
-            main = ["no change", *_deciding_conditions(event, context)]
-        elif context.is_stall and event.sender in context.clients and not event.changes:
-            main += _deciding_conditions(event, context)[-1:]
+            main = ["no change", *(condition.text for condition in _deciding_conditions(event, context))]
+        elif context.is_stall and event.kind == "deliver" and not (key_changes or other_changes or disk):
+            main += _response_reason(event, context)
     return Effects(tuple(main), tuple(effect for effect in others if effect not in main))
 
 
@@ -218,11 +219,22 @@ def _sent(send: Send, event: Event, context: RowContext) -> str:
     return " ".join(filter(None, ("sends", message.type, *shown, data)))
 
 
-def _deciding_conditions(event: Event, context: RowContext) -> list[str]:
+def _response_reason(event: Event, context: RowContext) -> list[str]:
+    """Return the condition that explains why a handler only sent messages, such as the guard of a refusal.
+
+    Between servers, most such messages are healthy heartbeats, so only a branch that was taken is quoted.
+    """
+    if event.sender in context.clients:
+        return [condition.text for condition in _deciding_conditions(event, context)[-1:]]
+    return [condition.text for condition in _deciding_conditions(event, context, max_depth=1) if condition.was_true][:1]
+
+
+def _deciding_conditions(event: Event, context: RowContext, max_depth: float = math.inf) -> list[Condition]:
     """Return the last condition of the handler, and that of the last function that it called.
 
     For a handler that made no progress, such as one that returns `if not self.synced`, they are usually the reason.
     """
-    by_call = (list(conditions_of(call, context.functions[call.function])) for call in event.code)
-    last = [conditions[-1].text for conditions in by_call if conditions]
+    calls = (call for call in event.code if call.depth <= max_depth)
+    by_call = (list(conditions_of(call, context.functions[call.function])) for call in calls)
+    last = [conditions[-1] for conditions in by_call if conditions]
     return list(dict.fromkeys(last[:1] + last[-1:]))

@@ -171,4 +171,13 @@ class RunView:
             client_names(history.operations, history.labels),
             spans(history.nemesis, self.run.record.effects),
         )
-        return timeline(axis, operations, names, faults, self.run.servers, self.counterexample, cycle=cycle)
+        return timeline(
+            axis,
+            operations,
+            names,
+            faults,
+            self.run.servers,
+            self.counterexample,
+            cycle=cycle,
+            has_result=self.run.has_result,
+        )

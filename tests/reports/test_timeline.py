@@ -2,10 +2,11 @@
 
 import re
 
-from samples.handmade import MS, Step, build
+from samples.handmade import MS, Step, build, judge, record
 
 from splitbrain.reports.clients import client_names
 from splitbrain.reports.faults import Span
+from splitbrain.reports.page import render
 from splitbrain.reports.server_record import RoleSpan, ServerRecord, role_spans
 from splitbrain.reports.timeline import Axis, timeline
 
@@ -40,3 +41,11 @@ def test_no_failure_is_hidden_by_the_successes_around_it() -> None:
 def test_a_role_lasts_until_another_is_reported() -> None:
     reports = [(1, "s1", "leader"), (2, "s1", "leader"), (3, "s1", ""), (5, "s1", "follower")]
     assert role_spans(reports, 9) == (RoleSpan("s1", "leader", 1, 3), RoleSpan("s1", "follower", 5, 9))
+
+
+def test_a_tooltip_shows_the_null_result_of_a_custom_operation() -> None:
+    history = build(
+        [(0, "offer", 1, None, "ok", 0, 1), (0, "top", None, 1, "ok", 2, 3), (0, "top", None, None, "ok", 4, 5)]
+    )
+    page = render(record(findings=()), history, [judge(history, "not linearizable", [0, 1, 2])])
+    assert re.findall(r'<path class="proof"[^>]*><title>[^<]*: (\w+)</title>', page) == ["ok", "1", "null"]

@@ -197,7 +197,7 @@ def test_a_pass_says_what_was_tried(tmp_path):
         tally.add(row)
     assert [line.text for line in totals(tally)] == [
         "etcd: 1 crash-point run stopped servers at 6 of 6 crash points; "
-        "1 run changed which servers form the majority, 14 times in all; "
+        "1 run tested 14 quorum changes; "
         "1 run had random faults"
     ]
 

@@ -12,7 +12,7 @@ from splitbrain.reports.operation_values import written
 from splitbrain.reports.trace.table import table_lines
 from splitbrain.reports.violation import violation_of
 from splitbrain.systems.primary_backup.client import Client
-from splitbrain.systems.primary_backup.server import Server
+from splitbrain.systems.primary_backup.server import Refuse, Server
 
 pytestmark = pytest.mark.slow
 
@@ -35,6 +35,11 @@ def assert_whole(story):
 
 def ignore(self, ctx, src, msg):
     """The body of a handler that does nothing."""
+
+
+def refuse(self, ctx, src, msg):
+    if self.view.number <= msg.view:
+        ctx.send(src, Refuse(self.view))
 
 
 def words(text):
@@ -86,3 +91,17 @@ def test_a_liveness_failure_shows_why_a_server_waits(tmp_path, monkeypatch):
     assert last["Transferred"].note.startswith("×")
     assert any("synced: true → false" in row.cells.effects for row in story.main_rows)
     assert any({"primary", "synced=false", "timers: tick"} <= set(node.facts) for node in story.stalled_nodes)
+
+
+def test_a_liveness_failure_shows_why_a_server_refuses_its_peer(tmp_path, monkeypatch):
+    monkeypatch.setattr(Server.on_Forward, "__code__", refuse.__code__)
+    story = traced_run(NO_FAULTS, tmp_path).record.story
+    last = {row.cells.label: row.cells for row in story.main_rows}
+    assert last["Forward"].effects[-1] == "`self.view.number <= msg.view` is true"
+
+
+def test_a_liveness_failure_does_not_warn_that_there_is_nothing_to_check(tmp_path, monkeypatch):
+    monkeypatch.setattr(Client.on_Reply, "__code__", ignore.__code__)
+    record = traced_run(NO_FAULTS, tmp_path).record
+    assert "no operation ever succeeded" in record.liveness.notes
+    assert not record.warnings
