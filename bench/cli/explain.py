@@ -249,7 +249,7 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
     yield from (Line(f"  {name}: {value}", "dim") for name, value in shown_facts(results.record.facts))
     yield from (Line(""),) if shown.size == results.size else shrunk_lines(shown.size, results.size)
     if of_grade(shown.record.grade) != INVALID:
-        yield from _without_violation(shown.record, lists_events=wanted != KEY_EVENTS)
+        yield from _without_violation(path, shown.record, lists_events=wanted != KEY_EVENTS)
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
         if wanted is not None and wanted != KEY_EVENTS:
             yield from _events_without_failure(path, shown.record, wanted)
@@ -270,7 +270,7 @@ def _lines(path: Path, results: Results, smallest: Results | None, wanted: Filte
     yield Line(f"  {shown.record.command}", "command")
 
 
-def _without_violation(record: RunRecord, *, lists_events: bool) -> Iterator[Line]:
+def _without_violation(path: Path, record: RunRecord, *, lists_events: bool) -> Iterator[Line]:
     """The run's coverage and the next step. The verdict line states why a run is inconclusive."""
     if record.grade == "valid":
         yield Line(
@@ -284,7 +284,7 @@ def _without_violation(record: RunRecord, *, lists_events: bool) -> Iterator[Lin
         if record.effects:
             yield Line(f"Faults with an effect: {record.tested.families or 'none'}")
     if not lists_events:
-        yield from advice_lines(record)
+        yield from advice_lines(record, path)
 
 
 def _events_without_failure(directory: Path, record: RunRecord, wanted: Filter) -> Iterator[Line]:

@@ -146,7 +146,7 @@ def brief(
         lines += digest.failure_facts(shown.record, violation)
         if is_shrunk:
             lines.append(digest.shrinking_line(shown.size, results.size, violation, results.violation))
-    lines += (Line(f"  {line.text}") for line in advice_lines(record))
+    lines += (Line(f"  {line.text}") for line in advice_lines(record, directory))
     if directory is not None and (directory / REPORT).exists():
         lines.append(digest.command_line("Inspect", replay_command(directory, "show")))
     return lines + digest.again_lines(shown.record if is_shrunk else record)
@@ -157,13 +157,15 @@ def failure_notice(seed: int, found_by: Sequence[str]) -> str:
     return f"seed {seed} failed ({', '.join(found_by)}); analyzing it (Ctrl-C keeps the failure)"
 
 
-def advice_lines(record: RunRecord) -> list[Line]:
+def advice_lines(record: RunRecord, directory: Path | None) -> list[Line]:
     """Return the next step after an inconclusive run, unless its verdict has more specific advice."""
     if record.grade not in ADVICE or record.unserved_majority or "unclear-response" in record.doubts:
         return []
     if record.grade != "vacuous" or record.faults_begun:
         return [Line(ADVICE[record.grade])]
-    source = "the messages with `splitbrain explain latest --all`" if record.event_log else "the servers' logs"
+    source = "the servers' logs"
+    if record.event_log and directory is not None:
+        source = f"the messages with `{replay_command(directory, 'explain')} --all`"
     return [Line(f"This run tested too little, even without faults. Read {source}, or raise --time or --timeout.")]
 
 
@@ -172,7 +174,7 @@ def report_lines(record: RunRecord, directory: Path | None) -> list[Line]:
     if directory is None or not (directory / REPORT).exists():
         return []
     report = Line(f"Report: {shown_path(directory / REPORT)}", "dim")
-    return [*advice_lines(record), *explain_hint(record, directory), report]
+    return [*advice_lines(record, directory), *explain_hint(record, directory), report]
 
 
 def shrunk(

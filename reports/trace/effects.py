@@ -51,13 +51,14 @@ def effects_of(event: Event, context: RowContext) -> Effects:
     main += responses
     others = [*key_changes[:MOST_LISTED], *other_changes[:MOST_LISTED], *disk, *peer_messages]
     main = main or list(others)
+    changes_state = bool(key_changes or other_changes) or any(change.is_on_disk for change in event.changes)
     is_traced_handler = context.has_state and bool(event.code) and not event.errors
     if is_traced_handler and event.kind in ("deliver", "timer"):
         if not main and event.changes:
             main = [f"sets {_listed([path_text(change.path) for change in event.changes])}"]
         elif not main:
             main = ["no change", *(condition.text for condition in _deciding_conditions(event, context))]
-        elif context.is_stall and event.kind == "deliver" and not (key_changes or other_changes or disk):
+        elif context.is_stall and event.kind == "deliver" and not changes_state:
             main += _response_reason(event, context)
     return Effects(tuple(main), tuple(effect for effect in others if effect not in main))
 

@@ -38,7 +38,7 @@ def test_explain_advises_on_an_inconclusive_run(capsys: pytest.CaptureFixture[st
     assert main.run(["explain", "runs/unserved"]) == 2
     printed = " ".join(capsys.readouterr().out.split())
     assert record.sentence in printed
-    assert "even without faults. Read the messages with `splitbrain explain latest --all`" in printed
+    assert "even without faults. Read the messages with `splitbrain explain runs/unserved --all`" in printed
 
 
 def test_show_opens_a_passing_run_if_it_is_named_or_none_failed(opened: list[str]) -> None:
