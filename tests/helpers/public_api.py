@@ -38,7 +38,8 @@ DOCUMENTED = {
 
 
 def listing():
-    api = dict(_module("splitbrain", splitbrain.__all__))
+    exported = {*splitbrain.__all__, *getattr(splitbrain, "_HOME", ())}  # `import *` omits names such as `store`.
+    api = dict(_module("splitbrain", exported))
     for path in (*PACKAGES, *DOCUMENTED):
         with suppress(ModuleNotFoundError):  # A later release added it.
             module = importlib.import_module(f"splitbrain.{path}")

@@ -43,6 +43,7 @@ def test_nothing_was_removed(path, released, current):
 
 def test_no_required_parameter_was_added(released, current):
     functions = [name for name in released.keys() & current.keys() if name.endswith("()")]
+    functions = [name for name in functions if "**" not in released[name]]  # Its required keywords are not listed.
     added = [f"{name} {each}" for name in functions for each in required_parameters(current[name]) - released[name]]
     assert not added, "\n".join(sorted(added))
 
