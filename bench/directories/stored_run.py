@@ -59,9 +59,7 @@ class _Evidence(msgspec.Struct):
     def restored(self, operations: Mapping[int, Operation]) -> Evidence:
         fields = msgspec.structs.asdict(self)
         fields["operations"] = tuple(operations[each.index] for each in self.operations)
-        fields["relaxed"] = tuple(
-            Operation(**{name: to_value(value) for name, value in each.items()}) for each in self.relaxed
-        )
+        fields["relaxed"] = tuple(map(_operation, self.relaxed))
         fields["key"], fields["elements"] = to_value(self.key), to_value(self.elements)
         return Evidence(**fields)
 
@@ -81,3 +79,8 @@ class _Verdict(msgspec.Struct):
 
 class _Results(msgspec.Struct):
     verdicts: list[_Verdict]
+
+
+def _operation(stored: Mapping[str, Any]) -> Operation:
+    fields: dict[str, Any] = {name: to_value(value) for name, value in stored.items()}
+    return Operation(**fields)
