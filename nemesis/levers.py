@@ -7,14 +7,22 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from random import Random
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
+from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 
 from .aiming.stall_sites import Answer, StallPoint
 from .family import Family
 from .fault import Effect, Fault
 from .loss import Loss
+
+P = TypeVar("P")
+
+
+class Named(Protocol):
+    @property
+    def name(self) -> str: ...
 
 
 class Seen(Protocol):
@@ -154,3 +162,10 @@ class Levers:
     admin: Admin | None = None
     sent: Callable[[], Mapping[str, int]] = dict
     """Counts the messages so far by the name of their class."""
+
+
+def require(primitive: P | None, family: Family) -> P:
+    """Return an optional primitive, or reject the fault type that needs it."""
+    if primitive is None:
+        raise UsageError(f"faults: {family} is not supported in this mode: remove it")
+    return primitive
